@@ -15,7 +15,7 @@ import { parseArgs } from "node:util";
 import { Redis } from "ioredis";
 import { must } from "../src/base/assert.ts";
 import { changeShards } from "../src/cli/cluster/remote-shards.ts";
-import { newsSubjectOf } from "../src/cluster/nats-peers.ts";
+import { heartbeatSubjectOf } from "../src/cluster/nats-peers.ts";
 import { connectNats } from "../src/log/jetstream/connect-nats.ts";
 import { steadyFlags } from "../test/support/cluster-deadlines.ts";
 import { NatsCluster } from "../test/support/nats-cluster.ts";
@@ -125,7 +125,7 @@ export function benchCosts({ shards, steadyMs }: ReplicaOptions): Promise<Figure
 /** Publishes heartbeats of fictitious stopped processes and returns the number sent. */
 async function announce(nats: NatsCluster, ms: number): Promise<number> {
   const connection = await connectNats(nats.addresses);
-  const subject = newsSubjectOf({ shard: "shards", node: "" });
+  const subject = heartbeatSubjectOf({ shard: "shards", node: "" });
   let sent = 0;
   for (const end = performance.now() + ms; performance.now() < end; await sleep(NEWS.everyMs)) {
     for (let n = 0; n < NEWS.burst; n++) {

@@ -10,7 +10,9 @@ import { Visitor } from "oxc-parser";
 import type { Program } from "oxc-parser";
 import type { SourceEdit } from "./edit-source.ts";
 
-/** Returns edits that add `...null` to object literals with a leading spread and more properties. */
+/**
+ * Returns edits that add `...null` to object literals with a leading spread and more properties.
+ */
 export function emptySpreadEdits(program: Program): SourceEdit[] {
   const edits: SourceEdit[] = [];
   new Visitor({

@@ -29,8 +29,9 @@ export const libraryServer: Plugin = {
 };
 
 /**
- * Replaces dynamic imports of our own modules with static ones. For each import(), the bundler would
- * split the code shared with the engine into more files, and every open() would have to load them.
+ * Replaces dynamic imports of our own modules with static ones. For each import(), the bundler
+ * would split the code shared with the engine into more files, and every open() would have to load
+ * them.
  */
 function withStaticImports(path: string, text: string): string {
   const imports: string[] = [];

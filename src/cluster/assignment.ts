@@ -2,7 +2,7 @@
  * Records which nodes store each shard. The assignment is part of the shard plan, and the leader of
  * the meta shard announces it to all processes (roster.ts). Every node stores the meta shard.
  */
-import { firstShards, META } from "./slot-map.ts";
+import { shardNumbers, META_SHARD } from "./slot-map.ts";
 
 /** With one replica, trimmed records would be on a single disk. JetStream allows five copies. */
 export const REPLICAS_MIN = 2;
@@ -14,28 +14,31 @@ export type ReplicaCount = number | "all";
  * The names of the nodes that store each shard. The list is empty for the meta shard and for
  * unassigned shards.
  */
-export type Holders = readonly (readonly string[])[];
+export type ShardHolders = readonly (readonly string[])[];
 
-export interface Assignment {
+export interface ReplicaAssignment {
   /** The number of nodes that store each shard. If omitted, every node stores every shard. */
   readonly replicas?: number | undefined;
   /** A shard has more than `replicas` holders while one of its replicas moves. */
-  readonly holders?: Holders | undefined;
+  readonly holders?: ShardHolders | undefined;
 }
 
 /** Returns the nodes that store the shard, or undefined if every node does. */
-export function holdersOf(assignment: Assignment, shard: number): readonly string[] | undefined {
-  if (assignment.replicas === undefined || shard === META) return undefined;
+export function holdersOf(
+  assignment: ReplicaAssignment,
+  shard: number,
+): readonly string[] | undefined {
+  if (assignment.replicas === undefined || shard === META_SHARD) return undefined;
   return assignment.holders?.[shard] ?? [];
 }
 
-export function isHolder(assignment: Assignment, shard: number, node: string): boolean {
+export function isHolder(assignment: ReplicaAssignment, shard: number, node: string): boolean {
   return holdersOf(assignment, shard)?.includes(node) ?? true;
 }
 
 /** Returns the shards among the first `count` that the node must run. */
-export function shardsHeldBy(assignment: Assignment, node: string, count: number): number[] {
-  return firstShards(count).filter((shard) => isHolder(assignment, shard, node));
+export function shardsHeldBy(assignment: ReplicaAssignment, node: string, count: number): number[] {
+  return shardNumbers(count).filter((shard) => isHolder(assignment, shard, node));
 }
 
 export function parseReplicaCount(text: string): ReplicaCount | undefined {

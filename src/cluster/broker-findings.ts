@@ -17,7 +17,7 @@ export interface BrokerServer {
   /** The address from --cluster, without user and password. */
   readonly address: string;
   /** The information that the server reports about itself, or undefined if it is unreachable. */
-  readonly says: BrokerSays | undefined;
+  readonly says: BrokerServerInfo | undefined;
   /** The reason why the server is unreachable. */
   readonly problem?: string;
   /** Whether the server responds but cannot reach the streams that the other servers can. */
@@ -28,7 +28,7 @@ export interface BrokerServer {
   readonly syncsAlways?: boolean | undefined;
 }
 
-export interface BrokerSays {
+export interface BrokerServerInfo {
   readonly name: string;
   /** The server's version, such as "2.9.10". */
   readonly version: string;
@@ -91,7 +91,7 @@ const COPIES_WANTED = 3;
 /** The recommended max_payload. The log does not use larger messages. */
 const PAYLOAD_WANTED = 8_000_000;
 
-export const natsDownloads = "https://github.com/nats-io/nats-server/releases";
+export const natsDownloadUrl = "https://github.com/nats-io/nats-server/releases";
 
 export function brokerFindings(facts: BrokerFacts): readonly BrokerFinding[] {
   const finders = [
@@ -100,10 +100,10 @@ export function brokerFindings(facts: BrokerFacts): readonly BrokerFinding[] {
     unsafeVersion,
     fewCopies,
     strandedCopies,
-    serversAway,
+    unreachableServers,
     serversCutOff,
     noLeader,
-    lateCopies,
+    laggingCopies,
     smallMessages,
     smallLog,
     lateSync,
@@ -115,7 +115,7 @@ export function brokerFindings(facts: BrokerFacts): readonly BrokerFinding[] {
 }
 
 /** The number of copies that each stream gets on these servers. */
-export function replicasOn(servers: readonly unknown[]): number {
+export function streamReplicaCount(servers: readonly unknown[]): number {
   return Math.min(servers.length, COPIES_WANTED);
 }
 
@@ -132,7 +132,7 @@ export function versionRisk(version: string): string | undefined {
   return (
     `UNSAFE: nats-server ${version} can lose acknowledged writes in a network partition or a ` +
     "power cut, leave the nodes with different data, and keep them from electing a leader. " +
-    `Install ${VERSION_SYNCS.join(".")} or newer from ${natsDownloads}, and set ` +
+    `Install ${VERSION_SYNCS.join(".")} or newer from ${natsDownloadUrl}, and set ` +
     "`jetstream { sync_interval: always }`"
   );
 }
@@ -191,7 +191,7 @@ function strandedCopies(facts: BrokerFacts): BrokerFinding | undefined {
   };
 }
 
-function serversAway(facts: BrokerFacts): BrokerFinding | undefined {
+function unreachableServers(facts: BrokerFacts): BrokerFinding | undefined {
   const { servers, streams } = facts;
   const explained = explainedServers(facts);
   const away = servers.filter(({ says }) => says === undefined);
@@ -250,7 +250,7 @@ function explainedServers(facts: BrokerFacts): string[] {
 }
 
 /** Reports working servers that lag behind. Stopped and cut-off servers have their own findings. */
-function lateCopies({ servers, streams }: BrokerFacts): BrokerFinding | undefined {
+function laggingCopies({ servers, streams }: BrokerFacts): BrokerFinding | undefined {
   const working = servers.flatMap(({ says, isCutOff }) => (says && !isCutOff ? says.name : []));
   const copies = streams.flatMap((stream) => stream.copies);
   const late = copies.filter(({ server, state }) => state === "behind" && working.includes(server));

@@ -30,7 +30,7 @@ interface Varz {
 }
 
 /** Returns undefined if no NATS server responds at the URL. */
-export async function readMonitor(
+export async function readMonitoringPort(
   url: string,
   timeoutMs: number,
 ): Promise<MonitoredServer | undefined> {

@@ -13,7 +13,7 @@ import type { NatsOptions } from "../log/jetstream/connect-nats.ts";
 import { shownAddress } from "../log/jetstream/nats-address.ts";
 import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../log/jetstream/stream-config.ts";
-import { brokerFindings, replicasOn } from "./broker-findings.ts";
+import { brokerFindings, streamReplicaCount } from "./broker-findings.ts";
 import type {
   BrokerFacts,
   BrokerFinding,
@@ -21,8 +21,8 @@ import type {
   StreamCopies,
   StreamCopy,
 } from "./broker-findings.ts";
-import { lastSequenceAt, readMonitor } from "./broker-monitor.ts";
-import { agreedView, haveSameLeader, readStreamView } from "./stream-views.ts";
+import { lastSequenceAt, readMonitoringPort } from "./broker-monitor.ts";
+import { majorityView, haveSameLeader, readStreamView } from "./stream-views.ts";
 import type { StreamView } from "./stream-views.ts";
 
 /**
@@ -37,7 +37,7 @@ export interface BrokerReport extends BrokerFacts {
   readonly findings: readonly BrokerFinding[];
 }
 
-export interface BrokerPlace extends NatsOptions {
+export interface BrokerOptions extends NatsOptions {
   /** The server addresses from --cluster. */
   readonly servers: readonly string[];
   /** The name of this shard's log. */
@@ -51,7 +51,7 @@ export interface BrokerPlace extends NatsOptions {
 }
 
 /** The names of the logs of all shards. */
-export function shardsOf({ shard, shardCount }: BrokerPlace): string[] {
+export function shardLogNames({ shard, shardCount }: BrokerOptions): string[] {
   const numbers = Array.from({ length: shardCount?.() ?? 0 }, (_, number) => String(number));
   return [...new Set([...numbers, shard])];
 }
@@ -62,11 +62,11 @@ export function shardsOf({ shard, shardCount }: BrokerPlace): string[] {
  */
 export async function brokerReport(
   connection: NatsConnection,
-  place: BrokerPlace,
+  place: BrokerOptions,
 ): Promise<BrokerReport> {
   const { servers: addresses, monitors = [], timeoutMs = REQUEST_MS } = place;
   const waitMs = REPORT_TIMEOUTS * timeoutMs;
-  const names = shardsOf(place)
+  const names = shardLogNames(place)
     .flatMap((shard) => [shard, `${shard}-lease`, `${shard}-parts`])
     .map((name) => streamNameOf(name, place));
   const readViews: ReadViews = (over) => {
@@ -74,11 +74,11 @@ export async function brokerReport(
   };
   const [asked, monitored] = await Promise.all([
     Promise.all(addresses.map((address) => askServer([address, ...addresses], place, readViews))),
-    Promise.all(monitors.map((url) => readMonitor(url, waitMs))),
+    Promise.all(monitors.map((url) => readMonitoringPort(url, waitMs))),
   ]);
   const answers = asked.map(({ views }) => views).filter((views) => views !== undefined);
   if (answers.length === 0) answers.push(await readViews(connection));
-  const agreed = names.map((_, at) => agreedView(answers.map((views) => views[at])));
+  const agreed = names.map((_, at) => majorityView(answers.map((views) => views[at])));
   const led = agreed.map((view) => (view?.isMissing ? undefined : view));
   const servers = asked.map(({ views, ...server }): BrokerServer => {
     const seen = monitored.find((each) => each?.name === server.says?.name);
@@ -91,7 +91,12 @@ export async function brokerReport(
   const streams = names.flatMap((stream, at): StreamCopies | [] => {
     // The "-parts" stream exists only after the first large record.
     if (stream.endsWith("-parts") && led[at] === undefined) return [];
-    const view = led[at] ?? { ...agreed[at], stream, wanted: replicasOn(addresses), copies: [] };
+    const view = led[at] ?? {
+      ...agreed[at],
+      stream,
+      wanted: streamReplicaCount(addresses),
+      copies: [],
+    };
     const copies = view.copies.map((copy): StreamCopy => {
       const seen = monitored.find((server) => server?.name === copy.server);
       const lastSequence = seen && lastSequenceAt(seen, stream);

@@ -19,8 +19,8 @@ import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { LOG_HELD_BYTES_MAX } from "../shard/flusher.ts";
 import { readFreeBytes } from "./broker-monitor.ts";
-import { shardsOf } from "./broker-report.ts";
-import type { BrokerPlace } from "./broker-report.ts";
+import { shardLogNames } from "./broker-report.ts";
+import type { BrokerOptions } from "./broker-report.ts";
 import { NatsPeers } from "./nats-peers.ts";
 import { probeFreeBytes } from "./probe-storage.ts";
 
@@ -34,7 +34,7 @@ const unknownLimit =
   "The max_file_store of the NATS servers cannot be read. If they reach it, the database stops " +
   "until it is raised. Name the monitoring port of each server in --cluster-monitor";
 
-interface Probed {
+interface ProbeResult {
   /** The maximum combined size of the logs of all shards. */
   readonly limitBytes: number;
   /** The probe is repeated at the monotonic time `untilMs`, or when the logs reach `untilBytes`. */
@@ -57,7 +57,7 @@ export interface BrokerSpace {
 
 export class NatsBrokerSpace implements BrokerSpace {
   readonly #connection: NatsConnection;
-  readonly #place: BrokerPlace;
+  readonly #options: BrokerOptions;
   readonly #timeoutMs: number;
   readonly #everyShard: NatsPeers;
   /**
@@ -67,22 +67,22 @@ export class NatsBrokerSpace implements BrokerSpace {
   #isAccountDenied = false;
   readonly #clock: Clock = new RealClock();
   readonly #warn: ((message: string) => void) | undefined;
-  #probed: Probed = { limitBytes: Infinity, untilMs: -Infinity, untilBytes: 0 };
+  #probed: ProbeResult = { limitBytes: Infinity, untilMs: -Infinity, untilBytes: 0 };
 
   constructor(
     connection: NatsConnection,
-    place: BrokerPlace & { readonly node: string },
+    place: BrokerOptions & { readonly node: string },
     warn?: (message: string) => void,
   ) {
     this.#warn = warn;
     this.#connection = connection;
-    this.#place = place;
+    this.#options = place;
     this.#timeoutMs = place.timeoutMs ?? REQUEST_MS;
     this.#everyShard = new NatsPeers(connection, { ...place, shard: "full" });
   }
 
   async freeBytes(): Promise<number> {
-    const { shard, monitors = [] } = this.#place;
+    const { shard, monitors = [] } = this.#options;
     const { config, state } = await this.#streamOf(shard);
     const [inAccount, ...monitored] = await Promise.all([
       this.#freeInAccount(config.num_replicas),
@@ -97,7 +97,9 @@ export class NatsBrokerSpace implements BrokerSpace {
   }
 
   otherLogsBytes(): Promise<number> {
-    return this.#logsBytes(shardsOf(this.#place).filter((shard) => shard !== this.#place.shard));
+    return this.#logsBytes(
+      shardLogNames(this.#options).filter((shard) => shard !== this.#options.shard),
+    );
   }
 
   reportFull(logsBytes: number): void {
@@ -126,7 +128,7 @@ export class NatsBrokerSpace implements BrokerSpace {
    * because the servers exchange their usage only every 10 s.
    */
   async #freeOnServers(hasAccountLimit: boolean): Promise<number> {
-    const logsBytes = await this.#logsBytes(shardsOf(this.#place));
+    const logsBytes = await this.#logsBytes(shardLogNames(this.#options));
     const { untilMs, untilBytes } = this.#probed;
     if (this.#clock.monotonic() >= untilMs || logsBytes >= untilBytes) {
       // If the probe fails, for example during an election, keep the old result and retry on the
@@ -136,12 +138,12 @@ export class NatsBrokerSpace implements BrokerSpace {
     return this.#probed.limitBytes - logsBytes;
   }
 
-  async #probe(logsBytes: number, hasAccountLimit: boolean): Promise<Probed> {
-    const place = this.#place;
+  async #probe(logsBytes: number, hasAccountLimit: boolean): Promise<ProbeResult> {
+    const place = this.#options;
     const { streams } = await this.#manager();
     const room = `${place.shard}-room`;
     const probe = { streams, name: streamNameOf(room, place), subject: subjectOf(room, place) };
-    const enoughBytes = 2 * Math.max(LOG_HELD_BYTES_MAX * shardsOf(place).length, logsBytes);
+    const enoughBytes = 2 * Math.max(LOG_HELD_BYTES_MAX * shardLogNames(place).length, logsBytes);
     const freeBytes = await probeFreeBytes(probe, enoughBytes);
     if (freeBytes === undefined) {
       if (!hasAccountLimit) this.#warn?.(unknownLimit);
@@ -166,7 +168,7 @@ export class NatsBrokerSpace implements BrokerSpace {
   }
 
   async #streamOf(shard: string) {
-    return (await this.#manager()).streams.info(streamNameOf(shard, this.#place));
+    return (await this.#manager()).streams.info(streamNameOf(shard, this.#options));
   }
 
   #manager() {

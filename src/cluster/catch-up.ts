@@ -1,10 +1,10 @@
 /** Lets a follower wait until it has applied all records that the leader has now. */
 import type { Clock } from "../ports/clock.ts";
 import { sleep, within } from "../ports/sleep.ts";
-import { askNode } from "./node-request.ts";
+import { sendNodeRequest } from "./node-request.ts";
 import type { Peers } from "./peers.ts";
 
-const LOOK_MS = 2;
+const POLL_MS = 2;
 
 export interface CatchUpParts {
   readonly peers: Peers;
@@ -18,14 +18,14 @@ export interface CatchUpParts {
  * leader is asked even if its lease seems to have expired, because a stalled follower may have
  * missed the renewals.
  */
-export async function catchUp(
+export async function catchUpWithLeader(
   node: { readonly lastLeader: string | undefined; readonly index: number },
   { peers, clock, timeoutMs }: CatchUpParts,
 ): Promise<boolean> {
   if (node.lastLeader === undefined) return true;
   const until = clock.monotonic() + 2 * timeoutMs;
-  const asking = askNode(peers, node.lastLeader, { kind: "index" });
+  const asking = sendNodeRequest(peers, node.lastLeader, { kind: "index" });
   const wanted = Number((await within(clock, 2 * timeoutMs, asking).catch(() => undefined)) ?? 0);
-  while (node.index < wanted && clock.monotonic() < until) await sleep(clock, LOOK_MS);
+  while (node.index < wanted && clock.monotonic() < until) await sleep(clock, POLL_MS);
   return node.index >= wanted;
 }

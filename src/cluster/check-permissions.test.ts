@@ -55,7 +55,7 @@ test("connectNode() names a documented permission that is missing", async (t) =>
   }
 });
 
-test("checkPermissions() leaves the streams as they are", async (t) => {
+test("checkNatsPermissions() leaves the streams as they are", async (t) => {
   const program = requireServer(t, "nats-server");
   if (program === undefined) return;
   const nats = await openNatsAccount(program);

@@ -12,13 +12,13 @@ import { CronosError } from "../base/errors.ts";
 import { inboxPrefixOf } from "../log/jetstream/cluster-name.ts";
 import { streamNameOf, subjectOf } from "../log/jetstream/stream-config.ts";
 import { versionRisk } from "./broker-findings.ts";
-import { newsSubjectOf } from "./nats-peers.ts";
-import type { PeerPlace } from "./nats-peers.ts";
+import { heartbeatSubjectOf } from "./nats-peers.ts";
+import type { NatsPeersOptions } from "./nats-peers.ts";
 
 /** The payload of a probe. It is not JSON, so JetStream rejects the request. */
 const invalidRequest = "permission check";
 /** No node, stream or consumer has this name. */
-const nobody = "~check";
+const probeName = "~check";
 
 export const permissionsAdvice =
   "docs/operations/security.md lists the permissions that a node needs";
@@ -40,16 +40,16 @@ interface Probe {
 }
 
 /** Throws INVALID_ARGUMENT if the node cannot work, and warns of other missing permissions. */
-export async function checkPermissions(
+export async function checkNatsPermissions(
   connection: NatsConnection,
-  place: PeerPlace,
+  place: NatsPeersOptions,
   warn?: (message: string) => void,
 ): Promise<void> {
   const probes = [...nodeProbes(place), ...streamProbes(place, connection.info?.version ?? "")];
   const denied = await deniedOf(connection, probes);
   if (denied.length === 0) return;
   const missing = denied.map(({ operation, subject }) => {
-    const shown = subject.replace(nobody, "*").replace(/\.[0-9A-Za-z]{22}(?:\.\*)?$/, ".>");
+    const shown = subject.replace(probeName, "*").replace(/\.[0-9A-Za-z]{22}(?:\.\*)?$/, ".>");
     return `${operation === "publish" ? "publish" : "subscribe"} to ${shown}`;
   });
   const text = `The NATS user may not ${[...new Set(missing)].join(", ")}: ${permissionsAdvice}`;
@@ -61,16 +61,16 @@ export async function checkPermissions(
  * Returns the probes for messages between nodes. Publishing a heartbeat is not probed, because
  * every node would receive it, and the first real heartbeat follows shortly.
  */
-function nodeProbes(place: PeerPlace): Probe[] {
-  const news = newsSubjectOf(place);
+function nodeProbes(place: NatsPeersOptions): Probe[] {
+  const news = heartbeatSubjectOf(place);
   const inbox = createInbox(inboxPrefixOf(place));
   const own = [news, `${news}.${place.node}`, `${news}.${place.node}.streams`, `${inbox}.*`];
   return [
     ...own.map((subject): Probe => ({ operation: "subscription", subject })),
-    { operation: "publish", subject: `${news}.${nobody}` },
-    { operation: "publish", subject: `${news}.${nobody}.streams` },
+    { operation: "publish", subject: `${news}.${probeName}` },
+    { operation: "publish", subject: `${news}.${probeName}.streams` },
     // `allow_responses` permits real replies, but not this probe.
-    { operation: "publish", subject: `${inbox}.${nobody}`, isOptional: true },
+    { operation: "publish", subject: `${inbox}.${probeName}`, isOptional: true },
   ];
 }
 
@@ -79,7 +79,7 @@ function nodeProbes(place: PeerPlace): Probe[] {
  * missing stream and then fails visibly. STREAM.PURGE must never be probed: nats-server 2.15
  * empties the stream even for an invalid request.
  */
-function streamProbes(place: PeerPlace, version: string): Probe[] {
+function streamProbes(place: NatsPeersOptions, version: string): Probe[] {
   const shards = [place.shard, `${place.shard}-lease`];
   const streams = shards.map((shard) => streamNameOf(shard, place));
   const log = streamNameOf(place.shard, place);
@@ -93,8 +93,8 @@ function streamProbes(place: PeerPlace, version: string): Probe[] {
   const optional = [
     `$JS.API.DIRECT.GET.${log}`,
     `$JS.API.CONSUMER.CREATE.${log}`,
-    `$JS.API.CONSUMER.DELETE.${log}.${nobody}`,
-    `$JS.API.CONSUMER.MSG.NEXT.${log}.${nobody}`,
+    `$JS.API.CONSUMER.DELETE.${log}.${probeName}`,
+    `$JS.API.CONSUMER.MSG.NEXT.${log}.${probeName}`,
   ];
   return [
     ...needed.map((subject): Probe => ({ operation: "publish", subject })),
@@ -115,7 +115,7 @@ async function deniedOf(connection: NatsConnection, probes: readonly Probe[]): P
   void collect();
   // Either of these headers prevents a stream from storing the message.
   const unstored = headers();
-  unstored.set("Nats-Expected-Stream", nobody);
+  unstored.set("Nats-Expected-Stream", probeName);
   unstored.set("Nats-Expected-Last-Sequence", String(Number.MAX_SAFE_INTEGER));
   for (const { operation, subject } of probes) {
     if (operation === "subscription") connection.subscribe(subject).unsubscribe();

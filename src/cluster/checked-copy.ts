@@ -5,11 +5,11 @@
 import { CronosError } from "../base/errors.ts";
 import { hasRecord } from "../log/jetstream/own-history.ts";
 import type { RecordMark } from "../log/jetstream/own-history.ts";
-import { copyBegins, copyRows, throttled } from "./copy-rows.ts";
-import type { CopyPlace } from "./copy-rows.ts";
-import type { History } from "./history.ts";
+import { initialCopyProgress, copyRows, throttleRequests } from "./copy-rows.ts";
+import type { CopyProgress } from "./copy-rows.ts";
+import type { NodeHistory } from "./history.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
-import { historyOfPage } from "./row-pages.ts";
+import { newestRecordOfPage } from "./row-pages.ts";
 
 export interface CopySources {
   /** Returns the node to ask for the next page. Throws if there is none. */
@@ -26,11 +26,11 @@ type CopyParts = Pick<ClusterNodeOptions, "base" | "copyPlace" | "peers" | "log"
 /**
  * Copies all rows, resuming an interrupted copy. It also updates `history` to match the new rows.
  */
-export async function checkedCopy(
+export async function copyVerifiedRows(
   { base, copyPlace, peers, log, clock }: CopyParts,
-  history: History,
+  history: NodeHistory,
   sources: CopySources,
-): Promise<CopyPlace> {
+): Promise<CopyProgress> {
   const isLost = async (mark: RecordMark | undefined): Promise<boolean> => {
     return mark !== undefined && !(await hasRecord(log, clock, mark));
   };
@@ -40,10 +40,10 @@ export async function checkedCopy(
   const ask = async (question: Buffer): Promise<Buffer> => {
     const node = sources.next();
     const page = await peers.ask(node, question);
-    const mark = historyOfPage(page);
+    const mark = newestRecordOfPage(page);
     // All pages from one node share a history, so checking the last page covers the earlier ones.
     if (node !== source && hasPages && (await isLost(history.newest))) {
-      await copyPlace.write(copyBegins);
+      await copyPlace.write(initialCopyProgress);
       throw new CronosError("UNAVAILABLE", "The rows copied so far include lost records");
     }
     if (node !== source && (await isLost(mark))) {
@@ -55,10 +55,10 @@ export async function checkedCopy(
     newest = Math.max(newest, mark?.index ?? sources.newestIndex());
     return page;
   };
-  const write = async (place: CopyPlace): Promise<void> => {
+  const write = async (place: CopyProgress): Promise<void> => {
     await history.save();
     await copyPlace.write(place);
   };
   const file = { read: () => copyPlace.read(), remove: () => copyPlace.remove(), write };
-  return copyRows({ base, file, ask: throttled(clock, ask), newestIndex: () => newest });
+  return copyRows({ base, file, ask: throttleRequests(clock, ask), newestIndex: () => newest });
 }

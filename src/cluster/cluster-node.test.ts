@@ -12,7 +12,7 @@ import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import { Shard } from "../shard/shard.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
-import { catchUp } from "./catch-up.ts";
+import { catchUpWithLeader } from "./catch-up.ts";
 import { ClusterNode } from "./cluster-node.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import type { Role } from "./cluster-view.ts";
@@ -182,7 +182,7 @@ for (const [timeoutMs, outcome] of [
   });
 }
 
-test("catchUp() asks the leader although the follower has missed its renewals", async () => {
+test("catchUpWithLeader() asks the leader although the follower has missed its renewals", async () => {
   const world = new World();
   const leader = await world.start("a");
   await clock.advance(2_000);
@@ -197,8 +197,8 @@ test("catchUp() asks the leader although the follower has missed its renewals", 
   await clock.advance(3_000);
   assert.equal(follower.leader, undefined);
   const parts = { peers: world.network.connect("asker", clock), clock, timeoutMs: 1_000 };
-  assert.equal(await untilSettled(clock, catchUp(follower, parts)), false);
-  const catching = catchUp(follower, parts);
+  assert.equal(await untilSettled(clock, catchUpWithLeader(follower, parts)), false);
+  const catching = catchUpWithLeader(follower, parts);
   own.resume();
   assert.equal(await untilSettled(clock, catching), true);
   assert.equal(follower.index, leader.index);

@@ -19,28 +19,28 @@ import type { Timer } from "../ports/clock.ts";
 import type { Snapshot } from "../store/base-tree.ts";
 import { lacksRows } from "./cluster-view.ts";
 import type { ClusterView, NodeView, Role } from "./cluster-view.ts";
-import { copyFromOthers } from "./copy-from-others.ts";
-import { CutOffWatch } from "./cut-off-watch.ts";
-import { defaultDeadlines, leaderWaitMs } from "./deadlines.ts";
-import { DiskWatch } from "./disk-watch.ts";
-import { Divergence } from "./divergence.ts";
+import { copyRowsFromPeers } from "./copy-from-others.ts";
+import { CutOffDetector } from "./cut-off-watch.ts";
+import { defaultClusterTimeouts, leaderWaitMs } from "./deadlines.ts";
+import { DiskFullMonitor } from "./disk-watch.ts";
+import { DivergenceHandler } from "./divergence.ts";
 import { Election } from "./election.ts";
-import { FollowServers, noRows } from "./follow-servers.ts";
-import { Following } from "./following.ts";
-import { untilTakenOver } from "./hand-over-waits.ts";
+import { FollowerServers, noRows } from "./follow-servers.ts";
+import { FollowerLoop } from "./following.ts";
+import { waitForTakeover } from "./hand-over-waits.ts";
 import { LeaderLease } from "./leader-lease.ts";
 import { LeaderTerm } from "./leader-term.ts";
 import { LogHolds } from "./log-holds.ts";
 import type { HeldLog } from "./log-holds.ts";
-import { LogRoom } from "./log-room.ts";
-import { encodeNews, Members } from "./members.ts";
+import { LogSpaceGuard } from "./log-room.ts";
+import { encodeHeartbeat, ClusterMembers } from "./members.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
-import { answerRequest, askNode, requestOf } from "./node-request.ts";
+import { encodeNodeResponse, sendNodeRequest, decodeNodeRequest } from "./node-request.ts";
 import type { NodeRequest } from "./node-request.ts";
 import { NodeRows } from "./node-rows.ts";
 import { nodeViews } from "./node-views.ts";
 import { ReplicaCheck } from "./replica-check.ts";
-import { pageOf } from "./row-pages.ts";
+import { encodeRowPage } from "./row-pages.ts";
 
 /** The interval between heartbeats and lease renewals. The lease survives a few missed renewals. */
 const TICK_MS = 400;
@@ -51,13 +51,13 @@ export class ClusterNode {
   readonly check: ReplicaCheck;
   readonly #options: ClusterNodeOptions;
   readonly #lease: LeaderLease;
-  readonly #members: Members;
-  readonly #logSpace: LogRoom;
+  readonly #members: ClusterMembers;
+  readonly #logSpace: LogSpaceGuard;
   readonly #holds = new LogHolds();
   readonly #rows: NodeRows;
-  readonly #divergence: Divergence;
+  readonly #divergence: DivergenceHandler;
   #role: Role = "following";
-  readonly #following: Following;
+  readonly #following: FollowerLoop;
   readonly #election: Election;
   readonly #term: LeaderTerm;
   #isPaused = false;
@@ -68,9 +68,9 @@ export class ClusterNode {
   #isRetired = false;
   /** The current term as leader, from the start of the takeover until the lease is released. */
   #leading: Promise<void> | undefined;
-  readonly #servers: FollowServers;
-  readonly #disk: DiskWatch;
-  readonly #cutOff: CutOffWatch;
+  readonly #servers: FollowerServers;
+  readonly #disk: DiskFullMonitor;
+  readonly #cutOff: CutOffDetector;
   /** Interrupts the main loop's current wait. */
   #interrupt: () => void = () => {};
   readonly #running: Promise<void>;
@@ -78,8 +78,8 @@ export class ClusterNode {
   private constructor(options: ClusterNodeOptions, rows: NodeRows) {
     this.#options = options;
     const { base, clock, name } = options;
-    const { timeoutMs } = options.deadlines ?? defaultDeadlines;
-    this.#logSpace = new LogRoom({
+    const { timeoutMs } = options.deadlines ?? defaultClusterTimeouts;
+    this.#logSpace = new LogSpaceGuard({
       ...options,
       stream: options.log,
       log: () => this.#term.log,
@@ -89,12 +89,12 @@ export class ClusterNode {
     const stream = this.#logSpace.watch(options.leases);
     const databaseId = () => options.databaseIdOf?.(rows.replica.store.tip);
     this.#lease = new LeaderLease({ ...options, stream, node: name, databaseId });
-    this.#members = new Members(clock, name, timeoutMs);
-    this.#servers = new FollowServers(options);
-    this.#disk = new DiskWatch(options.disk, base);
-    this.#cutOff = new CutOffWatch(clock, this.#members, TICK_MS);
+    this.#members = new ClusterMembers(clock, name, timeoutMs);
+    this.#servers = new FollowerServers(options);
+    this.#disk = new DiskFullMonitor(options.disk, base);
+    this.#cutOff = new CutOffDetector(clock, this.#members, TICK_MS);
     this.#rows = rows;
-    this.#divergence = new Divergence(options, rows, this.#members);
+    this.#divergence = new DivergenceHandler(options, rows, this.#members);
     const shared = {
       timeoutMs,
       rows,
@@ -120,7 +120,7 @@ export class ClusterNode {
       followed: () => (rows.isChecked && rows.isWhole ? this.#following.follower : undefined),
       leader: () => this.leader,
     });
-    this.#following = new Following(options, {
+    this.#following = new FollowerLoop(options, {
       rows,
       servers: this.#servers,
       gate: this.check.gate,
@@ -314,9 +314,9 @@ export class ClusterNode {
     if (leader === undefined) throw new CronosError("UNAVAILABLE", "There is currently no leader");
     const next = await (leader === name
       ? this.#term.handOver(to)
-      : askNode(peers, leader, { kind: "transfer", to }));
+      : sendNodeRequest(peers, leader, { kind: "transfer", to }));
     const isClosed = (): boolean => this.#isClosed;
-    if (isAwaited) await untilTakenOver(next, { clock, isClosed, lease: this.#lease });
+    if (isAwaited) await waitForTakeover(next, { clock, isClosed, lease: this.#lease });
     return next;
   }
 
@@ -332,11 +332,11 @@ export class ClusterNode {
         void this.#guard(() => this.#election.maintainLease());
     });
     peers.onQuestion(async (question) => {
-      const request = requestOf(question);
+      const request = decodeNodeRequest(question);
       if (request)
-        return answerRequest(() => this.check.answer(request) ?? this.#handleRequest(request));
+        return encodeNodeResponse(() => this.check.answer(request) ?? this.#handleRequest(request));
       this.#assertCopyable();
-      return pageOf(base, question, this.#rows.history.newest);
+      return encodeRowPage(base, question, this.#rows.history.newest);
     });
   }
 
@@ -401,7 +401,7 @@ export class ClusterNode {
     this.#become("joining");
     const tick = () => this.#pause(TICK_MS);
     const isClosed = () => this.#isClosed;
-    await copyFromOthers(this.#rows, { members: this.#members, tick, isClosed });
+    await copyRowsFromPeers(this.#rows, { members: this.#members, tick, isClosed });
   }
 
   async #follow(): Promise<void> {
@@ -486,6 +486,6 @@ export class ClusterNode {
     const applied = this.#rows.mustCopy ? 0 : this.#holds.oldest(base.appliedIndex);
     const about = { role: this.#reportedRole, lagMs, addresses, isFull: this.#disk.isFull };
     const is = { isJoining, leads: this.#election.leads, differing: this.check.differing };
-    peers.tell(encodeNews({ node: name, index, applied, ...is, ...about }));
+    peers.tell(encodeHeartbeat({ node: name, index, applied, ...is, ...about }));
   }
 }

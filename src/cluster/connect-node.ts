@@ -5,9 +5,9 @@
 import { isError } from "../base/any-realm.ts";
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
-import { replicasOn, versionProblem } from "./broker-findings.ts";
+import { streamReplicaCount, versionProblem } from "./broker-findings.ts";
 import { brokerReport } from "./broker-report.ts";
-import type { BrokerPlace, BrokerReport } from "./broker-report.ts";
+import type { BrokerOptions, BrokerReport } from "./broker-report.ts";
 import { NatsBrokerSpace } from "./broker-space.ts";
 import type { BrokerSpace } from "./broker-space.ts";
 import { connectNats } from "../log/jetstream/connect-nats.ts";
@@ -17,15 +17,15 @@ import { openNatsLogStream } from "../log/jetstream/nats-log-stream.ts";
 import { NatsShardStream } from "../log/jetstream/nats-shard-stream.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { checkPermissions } from "./check-permissions.ts";
-import type { StandIn } from "./lease-claim.ts";
+import { checkNatsPermissions } from "./check-permissions.ts";
+import type { BackgroundLeaseRenewer } from "./lease-claim.ts";
 import { leaveCutOffBrokers } from "./leave-broker.ts";
-import { natsBrokerChoice } from "./nats-broker-choice.ts";
+import { natsBrokerSwitcher } from "./nats-broker-choice.ts";
 import { NatsPeers } from "./nats-peers.ts";
-import type { StandInPlace } from "./nats-stand-in.ts";
+import type { LeaseRenewerOptions } from "./nats-stand-in.ts";
 import { natsStreamAdmin } from "./nats-stream-admin.ts";
 import type { Peers } from "./peers.ts";
-import { StandInThread } from "./stand-in-thread.ts";
+import { LeaseRenewerThread } from "./stand-in-thread.ts";
 import type { StreamAdmin } from "./stream-keeper.ts";
 import { watchConnection } from "./watch-connection.ts";
 
@@ -38,7 +38,7 @@ const LEASE_BYTES_MAX = 16 * 1024 * 1024;
  * The options of connectNode(). `servers` must list all servers, because their number determines
  * the copies of each stream. Shard and node names consist of letters, digits, "-" and "_".
  */
-export interface NodePlace extends BrokerPlace {
+export interface NodeConnectionOptions extends BrokerOptions {
   readonly node: string;
   readonly zone?: string | undefined;
   /** The "host:port" of the NATS server on this machine, which is tried first. */
@@ -59,7 +59,7 @@ export interface NodeConnection {
   /** The creation time of the log stream. It distinguishes a recreated stream from the original. */
   readonly logMadeAt: string;
   readonly leases: ShardStream;
-  readonly standIn: StandIn | undefined;
+  readonly standIn: BackgroundLeaseRenewer | undefined;
   /**
    * Reports whether the node can reach only a minority of the NATS servers (see leave-broker.ts).
    */
@@ -82,7 +82,7 @@ export interface NodeConnection {
  * unreachable, and INVALID_ARGUMENT if their version or permissions are unsuitable.
  */
 export async function connectNode(
-  place: NodePlace,
+  place: NodeConnectionOptions,
   warn?: (message: string) => void,
 ): Promise<NodeConnection> {
   const { servers, shard, clusterName, tls, timeoutMs } = place;
@@ -92,22 +92,22 @@ export async function connectNode(
   });
   const brokers = { isInMinority: false };
   if (servers.length > 1) {
-    const choice = natsBrokerChoice(connection, place, preference);
+    const choice = natsBrokerSwitcher(connection, place, preference);
     const onMinority = (isSo: boolean): void => void (brokers.isInMinority = isSo);
     void leaveCutOffBrokers(choice, new RealClock(), { warn, onMinority });
   }
-  const replicas = replicasOn(servers);
+  const replicas = streamReplicaCount(servers);
   const settings = { clusterName, replicas, bytesMax: place.logBytesMax, timeoutMs, warn };
   const openLog = (name: string) => openNatsLogStream(connection, { ...settings, shard: name });
   try {
     checkVersion(connection.info?.version);
-    if (place.isReader !== true) await checkPermissions(connection, place, warn);
+    if (place.isReader !== true) await checkNatsPermissions(connection, place, warn);
     const { stream: log, madeAt: logMadeAt } = await openLog(shard);
     const ofLease = { ...settings, shard: `${shard}-lease`, bytesMax: LEASE_BYTES_MAX };
     const leases = await NatsShardStream.open(connection, ofLease);
     const peers = new NatsPeers(connection, place);
     const tellers = [peers];
-    const standInPlace = (): StandInPlace => {
+    const standInPlace = (): LeaseRenewerOptions => {
       const { warn: _, ...stream } = ofLease;
       const news = tellers.flatMap(({ lastNews }) => lastNews ?? []);
       const login = place.credentials?.();
@@ -116,7 +116,9 @@ export async function connectNode(
       return { ...stream, servers: [current, ...servers], tls, login, news };
     };
     const { leaseProgram } = place;
-    const standIn = leaseProgram ? new StandInThread(leaseProgram, standInPlace, warn) : undefined;
+    const standIn = leaseProgram
+      ? new LeaseRenewerThread(leaseProgram, standInPlace, warn)
+      : undefined;
     const report = () => brokerReport(connection, place);
     const close = async () => void (await Promise.all([standIn?.close(), connection.close()]));
     const watch = (tell: (message: string) => void) => {
@@ -137,7 +139,7 @@ export async function connectNode(
   }
 }
 
-function unreachable(error: unknown, { servers, tls }: NodePlace): CronosError {
+function unreachable(error: unknown, { servers, tls }: NodeConnectionOptions): CronosError {
   const text = isError(error) ? error.message : String(error);
   const shown = servers.map((server) => shownAddress(server));
   const advice = tls === undefined ? "" : tlsAdvice(text, tls);

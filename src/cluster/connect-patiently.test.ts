@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError } from "../base/errors.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { connectPatiently } from "./connect-patiently.ts";
+import { connectWithRetries } from "./connect-patiently.ts";
 
-test("connectPatiently() waits for starting servers, and reports each problem once", async () => {
+test("connectWithRetries() waits for starting servers, and reports each problem once", async () => {
   const clock = new SimulatedClock();
   const warnings: string[] = [];
   const warn = (message: string): void => void warnings.push(message);
   let attempts = 0;
-  const connecting = connectPatiently(
+  const connecting = connectWithRetries(
     async () => {
       if (++attempts < 5) throw new CronosError("UNAVAILABLE", "No answer");
       return "connected";
@@ -21,10 +21,10 @@ test("connectPatiently() waits for starting servers, and reports each problem on
   assert.deepEqual(warnings, ["No answer. Trying again for 60 s"]);
 });
 
-test("connectPatiently() gives up after a timeout, and at once on a permanent error", async () => {
+test("connectWithRetries() gives up after a timeout, and at once on a permanent error", async () => {
   const clock = new SimulatedClock();
   const warn = (): void => {};
-  const gone = connectPatiently(
+  const gone = connectWithRetries(
     async () => {
       throw new CronosError("UNAVAILABLE", "No answer");
     },
@@ -33,7 +33,7 @@ test("connectPatiently() gives up after a timeout, and at once on a permanent er
   const rejected = assert.rejects(gone, /No answer/);
   await clock.advance(61_000);
   await rejected;
-  const wrong = connectPatiently(
+  const wrong = connectWithRetries(
     async () => {
       throw new CronosError("INVALID_ARGUMENT", "Too old");
     },

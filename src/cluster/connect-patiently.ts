@@ -8,9 +8,9 @@ import { sleep } from "../ports/sleep.ts";
 
 /** The default time limit for retries. After it, the process supervisor has to restart the node. */
 export const CONNECT_MS_MAX = 60_000;
-const AGAIN_MS = 1_000;
+const RETRY_MS = 1_000;
 
-export interface Patience {
+export interface ConnectRetryOptions {
   readonly clock: Clock;
   readonly warn: (message: string) => void;
   /** How long to keep retrying. The default is CONNECT_MS_MAX. */
@@ -21,9 +21,9 @@ export interface Patience {
  * Retries `connect` while it fails with a temporary error. After the time limit it rejects with the
  * last error.
  */
-export async function connectPatiently<T>(
+export async function connectWithRetries<T>(
   connect: () => Promise<T>,
-  { clock, warn, patienceMs = CONNECT_MS_MAX }: Patience,
+  { clock, warn, patienceMs = CONNECT_MS_MAX }: ConnectRetryOptions,
 ): Promise<T> {
   const until = clock.monotonic() + patienceMs;
   let reported = "";
@@ -32,12 +32,12 @@ export async function connectPatiently<T>(
       return await connect();
     } catch (error) {
       const mayPass = isCronosError(error, "UNAVAILABLE") && error.details["mayPass"] !== false;
-      if (!mayPass || clock.monotonic() + AGAIN_MS > until) throw error;
+      if (!mayPass || clock.monotonic() + RETRY_MS > until) throw error;
       const { message } = toCronosError(error);
       if (message !== reported) warn(`${message}. Trying again for ${patienceMs / 1_000} s`);
       reported = message;
       const awake = clock.keepAlive();
-      await sleep(clock, AGAIN_MS);
+      await sleep(clock, RETRY_MS);
       awake.cancel();
     }
   }

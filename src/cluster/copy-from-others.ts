@@ -1,15 +1,15 @@
 /** Finds another node that has the rows, and copies them to a joining node. */
 import { CronosError } from "../base/errors.ts";
-import type { Members } from "./members.ts";
+import type { ClusterMembers } from "./members.ts";
 import type { NodeRows } from "./node-rows.ts";
 
 /**
  * The number of heartbeat intervals for which a joining node waits for a source before it fails.
  */
-const HEAR_TICKS = 25;
+const SOURCE_WAIT_TICKS = 25;
 
 export interface JoiningNode {
-  readonly members: Members;
+  readonly members: ClusterMembers;
   /** Resolves after one heartbeat interval, or when this node is closed. */
   tick(): Promise<void>;
   isClosed(): boolean;
@@ -18,10 +18,10 @@ export interface JoiningNode {
 /**
  * Throws UNAVAILABLE if no other node has the rows, and CLOSED if this node closes during the copy.
  */
-export async function copyFromOthers(rows: NodeRows, node: JoiningNode): Promise<void> {
+export async function copyRowsFromPeers(rows: NodeRows, node: JoiningNode): Promise<void> {
   const { members } = node;
   const source = (): string | undefined => members.live.find(({ isJoining }) => !isJoining)?.node;
-  for (let waits = 0; source() === undefined && waits < HEAR_TICKS; waits++) {
+  for (let waits = 0; source() === undefined && waits < SOURCE_WAIT_TICKS; waits++) {
     await node.tick();
     if (node.isClosed()) return;
   }

@@ -9,15 +9,15 @@ import { SimulatedDisk } from "../ports/simulated-disk.ts";
 import { Follower } from "../shard/follower.ts";
 import { openReplica } from "../shard/replica.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
-import { copyPlaceFile } from "./copy-place-file.ts";
-import { copyRows, throttled } from "./copy-rows.ts";
-import { pageOf } from "./row-pages.ts";
+import { copyProgressFile } from "./copy-place-file.ts";
+import { copyRows, throttleRequests } from "./copy-rows.ts";
+import { encodeRowPage } from "./row-pages.ts";
 
 test("copyRows() produces the current rows from pages read at different times", async () => {
   const random = new SeededRandom(3);
   const disk = new SimulatedDisk(random);
   await disk.makeDirectory("data");
-  const file = copyPlaceFile(disk, "data");
+  const file = copyProgressFile(disk, "data");
   const base = openMemoryTree(new MemoryTreeStorage());
   const { shard, log, clock } = await openTestShard({ base, memtableBytesMax: 300_000 });
   const write = async (): Promise<void> => {
@@ -45,7 +45,7 @@ test("copyRows() produces the current rows from pages read at different times", 
       // The source keeps writing, and is unavailable from time to time.
       await write();
       if (++asked % 25 === 0) throw new CronosError("UNAVAILABLE", "Node is gone");
-      return pageOf(base, question);
+      return encodeRowPage(base, question);
     },
   };
   let failures = 0;
@@ -67,10 +67,10 @@ test("copyRows() produces the current rows from pages read at different times", 
   await shard.close();
 });
 
-test("throttled() pauses for as long as each request took", async () => {
+test("throttleRequests() pauses for as long as each request took", async () => {
   const clock = new SimulatedClock();
   const asked: number[] = [];
-  const ask = throttled(clock, async (question) => {
+  const ask = throttleRequests(clock, async (question) => {
     asked.push(clock.monotonic());
     await new Promise<void>((resolve) => void clock.after(30, resolve));
     return question;

@@ -19,7 +19,7 @@ import { sleep } from "../ports/sleep.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 import { Memtable } from "../store/memtable.ts";
 import { imageMutations } from "../store/memtable/image-mutations.ts";
-import { pageQuestion, readPage } from "./row-pages.ts";
+import { encodePageRequest, applyRowPage } from "./row-pages.ts";
 import type { StateFile } from "./state-file.ts";
 
 /** The amount of row data that is written to the base tree in one batch. */
@@ -28,7 +28,7 @@ const WRITE_BYTES = 8 * 1024 * 1024;
 const PAUSE_MS_MAX = 1_000;
 
 /** The progress of a copy. */
-export interface CopyPlace {
+export interface CopyProgress {
   /** The key at which to resume, or undefined once all ranges are copied. */
   readonly next: Key | undefined;
   /** The first record that the rows need from the log; undefined before the first page. */
@@ -38,11 +38,11 @@ export interface CopyPlace {
 }
 
 /** Keeps the progress of a copy across restarts. */
-export type CopyPlaceFile = StateFile<CopyPlace>;
+export type CopyProgressFile = StateFile<CopyProgress>;
 
 export interface CopyOptions {
   readonly base: BaseTree;
-  readonly file: CopyPlaceFile;
+  readonly file: CopyProgressFile;
   /**
    * Sends a request to a node that has the rows, possibly a different node each time. Throws
    * UNAVAILABLE if that fails.
@@ -52,15 +52,15 @@ export interface CopyOptions {
   readonly newestIndex: () => number;
 }
 
-export const copyBegins: CopyPlace = { next: "", from: undefined, wholeFrom: 0 };
+export const initialCopyProgress: CopyProgress = { next: "", from: undefined, wholeFrom: 0 };
 
 /** Copies all key ranges, resuming an interrupted copy. */
-export async function copyRows(options: CopyOptions): Promise<CopyPlace> {
+export async function copyRows(options: CopyOptions): Promise<CopyProgress> {
   const { base, file, newestIndex } = options;
   let place = await file.read();
   if (place === undefined) {
     // Create the progress file first, so that a partial copy is never mistaken for a complete tree.
-    place = copyBegins;
+    place = initialCopyProgress;
     await file.write(place);
   }
   while (place.next !== undefined) {
@@ -86,7 +86,7 @@ type Ask = CopyOptions["ask"];
  * Wraps `ask` so that requests take only half of the time. The source node also serves clients, and
  * its pages pass through the NATS servers that store the log.
  */
-export function throttled(clock: Clock, ask: Ask): Ask {
+export function throttleRequests(clock: Clock, ask: Ask): Ask {
   return async (question) => {
     const askedAt = clock.monotonic();
     const answer = await ask(question);
@@ -103,7 +103,7 @@ async function fetchPages(
   let next: Key | undefined = start;
   let from = Number.MAX_SAFE_INTEGER;
   for (let bytes = 0; next !== undefined && bytes < WRITE_BYTES;) {
-    const page = readPage(await ask(pageQuestion(next)), rows);
+    const page = applyRowPage(await ask(encodePageRequest(next)), rows);
     next = page.next;
     bytes += page.bytes;
     from = Math.min(from, page.from);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { NodeView } from "./cluster-view.ts";
-import { CutOffWatch } from "./cut-off-watch.ts";
+import { CutOffDetector } from "./cut-off-watch.ts";
 
 const TICK_MS = 400;
 
@@ -21,7 +21,7 @@ const cases = [
 for (const [name, all, isCutOff] of cases) {
   test(`CutOffWatch of a node without a leader that ${name}`, async () => {
     const clock = new SimulatedClock();
-    const watch = new CutOffWatch(clock, { all }, TICK_MS);
+    const watch = new CutOffDetector(clock, { all }, TICK_MS);
     // A stall counts as one tick.
     for (const ms of [60_000, TICK_MS, TICK_MS, TICK_MS, TICK_MS]) {
       assert.equal(watch.isCutOff, false);
@@ -36,7 +36,7 @@ for (const [name, all, isCutOff] of cases) {
 
 test("CutOffWatch of a node that reaches a follower, but only a minority of the NATS servers", async () => {
   const clock = new SimulatedClock();
-  const watch = new CutOffWatch(clock, { all: [other("following", 0)] }, TICK_MS);
+  const watch = new CutOffDetector(clock, { all: [other("following", 0)] }, TICK_MS);
   for (let tick = 0; tick < 10; tick++) {
     await clock.advance(TICK_MS);
     watch.look({ hasLeader: false });

@@ -11,7 +11,7 @@
  * Correctness does not depend on this decision.
  */
 import type { Clock } from "../ports/clock.ts";
-import type { Members } from "./members.ts";
+import type { ClusterMembers } from "./members.ts";
 
 /**
  * The time after which a node counts as cut off. It is long enough to connect to another NATS
@@ -30,26 +30,26 @@ interface Contact {
   readonly isInMinority?: boolean;
 }
 
-export class CutOffWatch {
+export class CutOffDetector {
   readonly #clock: Clock;
-  readonly #members: Pick<Members, "all">;
+  readonly #members: Pick<ClusterMembers, "all">;
   readonly #tickMs: number;
-  #lookedAt: number;
+  #updatedAt: number;
   /** Whether any other node was ever seen. The only node of a cluster never counts as cut off. */
   #knowsOthers = false;
   #leaderlessMs = 0;
-  #apartMs = 0;
+  #isolatedMs = 0;
   #isInMinority = false;
 
-  constructor(clock: Clock, members: Pick<Members, "all">, tickMs: number) {
+  constructor(clock: Clock, members: Pick<ClusterMembers, "all">, tickMs: number) {
     this.#clock = clock;
     this.#members = members;
     this.#tickMs = tickMs;
-    this.#lookedAt = clock.monotonic();
+    this.#updatedAt = clock.monotonic();
   }
 
   get isCutOff(): boolean {
-    return (this.#isInMinority ? this.#leaderlessMs : this.#apartMs) >= CUT_OFF_MS;
+    return (this.#isInMinority ? this.#leaderlessMs : this.#isolatedMs) >= CUT_OFF_MS;
   }
 
   /** The time for which the node has run without knowing a valid lease. */
@@ -61,8 +61,8 @@ export class CutOffWatch {
   look({ hasLeader, isInMinority = false }: Contact): void {
     const now = this.#clock.monotonic();
     // Count at most one tick, because a stalled process has not read the heartbeats in its sockets.
-    const passedMs = Math.min(now - this.#lookedAt, this.#tickMs);
-    this.#lookedAt = now;
+    const passedMs = Math.min(now - this.#updatedAt, this.#tickMs);
+    this.#updatedAt = now;
     const { all } = this.#members;
     this.#knowsOthers ||= all.length > 0;
     this.#isInMinority = isInMinority && this.#knowsOthers;
@@ -70,6 +70,6 @@ export class CutOffWatch {
     const isAlone = this.#knowsOthers && heard.length === 0;
     const isApart = !hasLeader && (isAlone || heard.some(({ role }) => role === "leading"));
     this.#leaderlessMs = hasLeader ? 0 : this.#leaderlessMs + passedMs;
-    this.#apartMs = isApart ? this.#apartMs + passedMs : 0;
+    this.#isolatedMs = isApart ? this.#isolatedMs + passedMs : 0;
   }
 }

@@ -4,20 +4,22 @@
  */
 import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
 
-export interface Deadlines {
+export interface ClusterTimeouts {
   /** How long the lease is valid after a claim or a renewal. */
   readonly leaseMs: number;
   /** How long a NATS server or another node may take to answer a simple request. */
   readonly timeoutMs: number;
 }
 
-export const defaultDeadlines: Deadlines = { leaseMs: 2_000, timeoutMs: REQUEST_MS };
+export const defaultClusterTimeouts: ClusterTimeouts = { leaseMs: 2_000, timeoutMs: REQUEST_MS };
 
 /**
  * Returns how long a client waits for a leader. It covers the lease, a NATS election and a
  * takeover.
  */
-export function leaderWaitMs({ leaseMs }: Pick<Deadlines, "leaseMs"> = defaultDeadlines): number {
+export function leaderWaitMs({
+  leaseMs,
+}: Pick<ClusterTimeouts, "leaseMs"> = defaultClusterTimeouts): number {
   return leaseMs + 13_000;
 }
 
@@ -25,4 +27,4 @@ export function leaderWaitMs({ leaseMs }: Pick<Deadlines, "leaseMs"> = defaultDe
  * The time that a stopping node gives clients that connected during the handover to finish their
  * requests.
  */
-export const LAST_CLIENTS_MS = 250;
+export const HANDOVER_GRACE_MS = 250;

@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
-import { DiskWatch } from "./disk-watch.ts";
+import { DiskFullMonitor } from "./disk-watch.ts";
 
-test("DiskWatch reports a full disk when only the reserve is left", async () => {
+test("DiskFullMonitor reports a full disk when only the reserve is left", async () => {
   const disk = { freeBytes: 90, totalBytes: 1_000 };
-  const watch = new DiskWatch({ reserveBytes: 100, measure: async () => disk }, openMemoryTree());
+  const watch = new DiskFullMonitor(
+    { reserveBytes: 100, measure: async () => disk },
+    openMemoryTree(),
+  );
   await watch.look();
   assert.equal(watch.isFull, true);
   disk.freeBytes = 200;

@@ -6,9 +6,9 @@ import type { DiskSpace } from "../shard/disk-reserve.ts";
 import type { BaseTree } from "../store/base-tree.ts";
 
 /** The largest fraction of the disk that is reserved. It matches shard/disk-reserve.ts. */
-const RESERVE_PART = 1 / 8;
+const RESERVE_FRACTION = 1 / 8;
 
-export class DiskWatch {
+export class DiskFullMonitor {
   isFull = false;
   readonly #disk: DiskSpace | undefined;
   readonly #base: BaseTree;
@@ -21,7 +21,7 @@ export class DiskWatch {
   async look(): Promise<void> {
     if (this.#disk === undefined) return;
     const { freeBytes, totalBytes } = await this.#disk.measure();
-    const reserveBytes = Math.min(this.#disk.reserveBytes, totalBytes * RESERVE_PART);
+    const reserveBytes = Math.min(this.#disk.reserveBytes, totalBytes * RESERVE_FRACTION);
     this.isFull = freeBytes + this.#base.stats().bytesReusable < reserveBytes;
   }
 }

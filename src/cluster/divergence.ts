@@ -6,19 +6,19 @@
  */
 import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
-import type { Members } from "./members.ts";
+import type { ClusterMembers } from "./members.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import type { NodeRows } from "./node-rows.ts";
 
 const guide = "see Emergencies in docs/operations/cluster.md";
 
-export class Divergence {
+export class DivergenceHandler {
   readonly #options: Pick<ClusterNodeOptions, "setAside" | "onError">;
   readonly #rows: NodeRows;
-  readonly #members: Members;
+  readonly #members: ClusterMembers;
   #reported: string | undefined;
 
-  constructor(options: ClusterNodeOptions, rows: NodeRows, members: Members) {
+  constructor(options: ClusterNodeOptions, rows: NodeRows, members: ClusterMembers) {
     this.#options = options;
     this.#rows = rows;
     this.#members = members;

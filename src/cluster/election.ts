@@ -5,12 +5,12 @@
 import { toCronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Role } from "./cluster-view.ts";
-import { untilReady } from "./hand-over-waits.ts";
+import { waitUntilReadyToLead } from "./hand-over-waits.ts";
 import type { LeaderLease } from "./leader-lease.ts";
-import type { Members } from "./members.ts";
+import type { ClusterMembers } from "./members.ts";
 import type { NodeRows } from "./node-rows.ts";
 import { TakeoverBackOff } from "./takeover-back-off.ts";
-import { turnMs } from "./whose-turn.ts";
+import { electionDelayMs } from "./whose-turn.ts";
 
 /** The maximum number of lease requests in flight. */
 const LEASE_REQUESTS_MAX = 5;
@@ -20,7 +20,7 @@ export interface ElectionParts {
   readonly clock: Clock;
   readonly timeoutMs: number;
   readonly lease: LeaderLease;
-  readonly members: Members;
+  readonly members: ClusterMembers;
   readonly rows: Pick<NodeRows, "isChecked">;
   readonly node: { readonly role: Role; readonly index: number };
   /** Returns whether the node is shutting down, and must not become the leader again. */
@@ -53,7 +53,7 @@ export class Election {
 
   /** How long the lease must have been free before this node claims it. */
   get delayMs(): number {
-    return turnMs(this.#lease, this.#parts.members, this.#parts.node.index);
+    return electionDelayMs(this.#lease, this.#parts.members, this.#parts.node.index);
   }
 
   /** Records an epoch that was found in the log. The next claim will have a higher epoch. */
@@ -106,7 +106,7 @@ export class Election {
       if (restS > 0) return `it has just failed to take over, and may try again in ${restS} s`;
       return `it is ${node.role}, at record ${node.index} of ${index}`;
     };
-    return untilReady({ clock, name, timeoutMs, obstacle, isClosed: isRetired });
+    return waitUntilReadyToLead({ clock, name, timeoutMs, obstacle, isClosed: isRetired });
   }
 
   async #renew(): Promise<void> {

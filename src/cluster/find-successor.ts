@@ -2,18 +2,18 @@
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import { within } from "../ports/sleep.ts";
-import type { Members, News } from "./members.ts";
+import type { ClusterMembers, Heartbeat } from "./members.ts";
 import type { Leader } from "./node-options.ts";
-import { askNode } from "./node-request.ts";
+import { sendNodeRequest } from "./node-request.ts";
 import type { Peers } from "./peers.ts";
 
 /** The time limit for the leader's preparation. The handover proceeds even if it is exceeded. */
 const PREPARE_MS_MAX = 2_000;
 
-export interface Predecessor {
+export interface OutgoingLeader {
   readonly clock: Clock;
   readonly peers: Peers;
-  readonly members: Members;
+  readonly members: ClusterMembers;
   readonly leader: Leader | undefined;
   /** Returns the index of the leader's newest record. */
   readonly index: () => number;
@@ -25,9 +25,9 @@ export interface Predecessor {
  * Returns `to`, or else the most advanced node that is ready. Throws INVALID_ARGUMENT if `to` is
  * not a candidate, and UNAVAILABLE if no candidate becomes ready.
  */
-export async function findSuccessor(own: Predecessor, to: string | undefined): Promise<string> {
+export async function findSuccessor(own: OutgoingLeader, to: string | undefined): Promise<string> {
   const { clock, peers, members, leader, index, timeoutMs } = own;
-  const isMeant = ({ node, isJoining, isFull }: News): boolean => {
+  const isMeant = ({ node, isJoining, isFull }: Heartbeat): boolean => {
     return !isJoining && node === (to ?? node) && (isFull !== true || members.isFull);
   };
   const nodes = members.live.filter(isMeant).sort((a, b) => b.index - a.index);
@@ -40,7 +40,7 @@ export async function findSuccessor(own: Predecessor, to: string | undefined): P
   await within(clock, PREPARE_MS_MAX, preparing).catch(() => undefined);
   for (const { node } of nodes) {
     try {
-      const asking = askNode(peers, node, { kind: "ready", index: index() });
+      const asking = sendNodeRequest(peers, node, { kind: "ready", index: index() });
       const ready = await within(clock, 2 * timeoutMs, asking);
       if (ready !== undefined) return ready;
     } catch (error) {

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FollowServers, noRows } from "./follow-servers.ts";
+import { FollowerServers, noRows } from "./follow-servers.ts";
 
-test("FollowServers closes a stopped server, even if it was stopped while starting", async () => {
+test("FollowerServers closes a stopped server, even if it was stopped while starting", async () => {
   const closed: boolean[] = [];
   const errors: string[] = [];
-  const servers = new FollowServers({
+  const servers = new FollowerServers({
     follow: async ({ isEmpty = false }) => ({ close: async () => void closed.push(isEmpty) }),
     onError: ({ message }) => void errors.push(message),
   });
@@ -18,7 +18,7 @@ test("FollowServers closes a stopped server, even if it was stopped while starti
   assert.deepEqual(closed, [true, false]);
   assert.deepEqual([...noRows.snapshot().range("", undefined)], []);
 
-  const failing = new FollowServers({
+  const failing = new FollowerServers({
     follow: () => Promise.reject(new Error("No port")),
     onError: ({ message }) => void errors.push(message),
   });

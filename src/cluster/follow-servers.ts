@@ -5,7 +5,7 @@
 import type { CronosError } from "../base/errors.ts";
 import { toCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
-import type { FollowedRows } from "../shard/following-shard.ts";
+import type { FollowerRows } from "../shard/following-shard.ts";
 
 /** A running server. */
 interface Serving {
@@ -13,19 +13,19 @@ interface Serving {
 }
 
 /** The empty placeholder that a node serves while it has no usable rows. */
-export const noRows: FollowedRows = {
+export const noRows: FollowerRows = {
   index: logIndex(0),
   isEmpty: true,
   snapshot: () => ({ get: () => undefined, range: () => [], release: () => {} }),
 };
 
-export class FollowServers {
-  readonly #follow: ((rows: FollowedRows) => Promise<Serving>) | undefined;
+export class FollowerServers {
+  readonly #follow: ((rows: FollowerRows) => Promise<Serving>) | undefined;
   readonly #onError: ((error: CronosError) => void) | undefined;
   readonly #running = new Set<Promise<void>>();
 
   constructor(options: {
-    readonly follow?: (rows: FollowedRows) => Promise<Serving>;
+    readonly follow?: (rows: FollowerRows) => Promise<Serving>;
     readonly onError?: (error: CronosError) => void;
   }) {
     this.#follow = options.follow;
@@ -33,7 +33,7 @@ export class FollowServers {
   }
 
   /** Starts a server on these rows, and returns a function that stops it. */
-  serve(rows: FollowedRows): () => void {
+  serve(rows: FollowerRows): () => void {
     const follow = this.#follow;
     if (follow === undefined) return () => {};
     let end = (): void => {};

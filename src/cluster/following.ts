@@ -9,28 +9,28 @@ import { logIndex } from "../base/ids.ts";
 import { StreamFollower } from "../log/jetstream/stream-follower.ts";
 import { Follower } from "../shard/follower.ts";
 import type { ApplyGate } from "./apply-gate.ts";
-import type { FollowServers } from "./follow-servers.ts";
+import type { FollowerServers } from "./follow-servers.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 import type { NodeRows } from "./node-rows.ts";
 
-export interface FollowingParts {
+export interface FollowerLoopParts {
   readonly rows: NodeRows;
-  readonly servers: FollowServers;
+  readonly servers: FollowerServers;
   readonly gate: ApplyGate;
   /** Called when the rows have been verified to match the history of the log stream. */
   readonly onChecked: () => void;
   readonly onEpoch: (epoch: number) => void;
 }
 
-export class Following {
+export class FollowerLoop {
   /** The follower that applies the records. It is set only while run() is running. */
   follower: Follower | undefined;
   readonly #options: ClusterNodeOptions;
-  readonly #parts: FollowingParts;
+  readonly #parts: FollowerLoopParts;
   #source: StreamFollower | undefined;
   #flushError: string | undefined;
 
-  constructor(options: ClusterNodeOptions, parts: FollowingParts) {
+  constructor(options: ClusterNodeOptions, parts: FollowerLoopParts) {
     this.#options = options;
     this.#parts = parts;
   }

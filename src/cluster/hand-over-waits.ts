@@ -7,17 +7,17 @@ import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { LeaderLease } from "./leader-lease.ts";
 
-const READY_LOOK_MS = 10;
+const READY_POLL_MS = 10;
 /** The time limit for a transfer, including finishing the requests in progress. */
 const TRANSFER_MS_MAX = 30_000;
-const TRANSFER_LOOK_MS = 50;
+const TRANSFER_POLL_MS = 50;
 
 interface WaitingNode {
   readonly clock: Clock;
   isClosed(): boolean;
 }
 
-export async function untilTakenOver(
+export async function waitForTakeover(
   next: string,
   { clock, isClosed, lease }: WaitingNode & { readonly lease: LeaderLease },
 ): Promise<void> {
@@ -26,7 +26,7 @@ export async function untilTakenOver(
     if (clock.monotonic() > until || isClosed()) {
       throw new CronosError("UNAVAILABLE", `Node ${next} has not taken over`);
     }
-    await sleep(clock, TRANSFER_LOOK_MS);
+    await sleep(clock, TRANSFER_POLL_MS);
   }
 }
 
@@ -37,7 +37,7 @@ interface Successor extends WaitingNode {
   obstacle(): string | undefined;
 }
 
-export async function untilReady(node: Successor): Promise<void> {
+export async function waitUntilReadyToLead(node: Successor): Promise<void> {
   const { clock, name } = node;
   const until = clock.monotonic() + node.timeoutMs;
   for (let state = node.obstacle(); state !== undefined; state = node.obstacle()) {
@@ -45,6 +45,6 @@ export async function untilReady(node: Successor): Promise<void> {
     if (clock.monotonic() > until) {
       throw new CronosError("UNAVAILABLE", `Node ${name} cannot become the leader now: ${state}`);
     }
-    await sleep(clock, READY_LOOK_MS);
+    await sleep(clock, READY_POLL_MS);
   }
 }

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { handOvers } from "./hand-overs.ts";
-import type { LeaderWishes } from "./hand-overs.ts";
+import { planHandOvers } from "./hand-overs.ts";
+import type { LeaderPreferences } from "./hand-overs.ts";
 
 /** The nodes are a, b and c; `leaders` has a letter for each shard. */
-function first(leaders: string, wishes: Partial<LeaderWishes>): string | undefined {
+function first(leaders: string, wishes: Partial<LeaderPreferences>): string | undefined {
   const replicas = [...leaders].flatMap((leader, shard) => {
     return ["a", "b", "c"].map((node) => {
       const role = node === leader ? ("leading" as const) : ("following" as const);
@@ -12,12 +12,12 @@ function first(leaders: string, wishes: Partial<LeaderWishes>): string | undefin
     });
   });
   const busy = [...leaders].map((_, shard) => shard);
-  const [next] = handOvers(replicas, { busy, drained: [], pinned: [], ...wishes });
+  const [next] = planHandOvers(replicas, { busy, drained: [], pinned: [], ...wishes });
   return next && `${next.leader.shard} to ${next.to}`;
 }
 
-test("handOvers() honours pins and drains, and then balances the leaders", () => {
-  const cases: readonly (readonly [string, Partial<LeaderWishes>, string | undefined])[] = [
+test("planHandOvers() honours pins and drains, and then balances the leaders", () => {
+  const cases: readonly (readonly [string, Partial<LeaderPreferences>, string | undefined])[] = [
     ["abca", {}, undefined],
     ["aaa", {}, "2 to b"],
     ["aab", {}, "1 to c"],

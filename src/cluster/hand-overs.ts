@@ -1,11 +1,11 @@
 /** Plans leadership transfers so that all nodes lead about the same number of shards. */
 import { holdersOf, isHolder } from "./assignment.ts";
-import type { Assignment } from "./assignment.ts";
-import { leaderAmong } from "./roster.ts";
+import type { ReplicaAssignment } from "./assignment.ts";
+import { findShardLeader } from "./roster.ts";
 import type { ShardReplica } from "./roster.ts";
-import { META } from "./slot-map.ts";
+import { META_SHARD } from "./slot-map.ts";
 
-export interface LeaderWishes extends Assignment {
+export interface LeaderPreferences extends ReplicaAssignment {
   /** The shards that count as load: the meta shard and the shards that own slots. */
   readonly busy: readonly number[];
   /** The nodes that should not lead any shard. */
@@ -22,12 +22,15 @@ export interface HandOver {
 /**
  * Returns the possible handovers, most urgent first. Perform only one before calling this again.
  */
-export function handOvers(replicas: readonly ShardReplica[], wishes: LeaderWishes): HandOver[] {
+export function planHandOvers(
+  replicas: readonly ShardReplica[],
+  wishes: LeaderPreferences,
+): HandOver[] {
   const { busy, drained } = wishes;
   const pinned = new Map(wishes.pinned);
   // The meta shard comes last, because its handover disconnects the most clients.
   const shards = [...new Set(replicas.map(({ shard }) => shard))].sort((a, b) => b - a);
-  const leaders = shards.flatMap((shard) => leaderAmong(replicas, shard) ?? []);
+  const leaders = shards.flatMap((shard) => findShardLeader(replicas, shard) ?? []);
   const loadOf = (node: string): number => {
     return leaders.filter((each) => each.node === node && busy.includes(each.shard)).length;
   };
@@ -49,7 +52,7 @@ export function handOvers(replicas: readonly ShardReplica[], wishes: LeaderWishe
     if (least === undefined || (pin === node && mayLead(node))) continue;
     if (pin !== undefined && able.includes(pin)) needed.push({ leader, to: pin });
     else if (!mayLead(node)) needed.push({ leader, to: least });
-    else if (shard !== META && busy.includes(shard) && loadOf(node) - loadOf(least) > 1) {
+    else if (shard !== META_SHARD && busy.includes(shard) && loadOf(node) - loadOf(least) > 1) {
       evening.push({ leader, to: least });
     }
   }

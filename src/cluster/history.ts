@@ -13,7 +13,7 @@ export function historyFile(disk: Disk, directory: string): StateFile<RecordMark
   return stateFile<RecordMark>(disk, directory, "history");
 }
 
-export class History implements OwnHistory {
+export class NodeHistory implements OwnHistory {
   readonly #file: StateFile<RecordMark>;
   readonly #stream: string;
   #newest: RecordMark | undefined;
@@ -27,8 +27,8 @@ export class History implements OwnHistory {
   }
 
   /** `stream` is named in errors. */
-  static async open(file: StateFile<RecordMark>, stream: string): Promise<History> {
-    return new History(file, stream, await file.read());
+  static async open(file: StateFile<RecordMark>, stream: string): Promise<NodeHistory> {
+    return new NodeHistory(file, stream, await file.read());
   }
 
   get newest(): RecordMark | undefined {

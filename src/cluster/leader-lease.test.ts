@@ -6,7 +6,7 @@ import { noFaults, SimulatedStream, untilSettled } from "../../test/support/simu
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { sleep } from "../ports/sleep.ts";
-import { defaultDeadlines } from "./deadlines.ts";
+import { defaultClusterTimeouts } from "./deadlines.ts";
 import { LeaderLease } from "./leader-lease.ts";
 
 const HOLD_MS = 2_000;
@@ -42,7 +42,7 @@ test("LeaderLease lasts as long as its holder has set, whatever others have set"
   const stream = new SimulatedStream();
   const parts = { clock: time, random: new SeededRandom(1) };
   const connection = stream.connect({ ...parts, faults: noFaults });
-  const deadlines = { ...defaultDeadlines, leaseMs: 10_000 };
+  const deadlines = { ...defaultClusterTimeouts, leaseMs: 10_000 };
   const a = new LeaderLease({ ...parts, stream: connection, node: "a", deadlines });
   const b = open(stream, time, "b");
   await untilSettled(time, a.take(0));

@@ -25,16 +25,16 @@ import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
 import { within } from "../ports/sleep.ts";
 import type { Leadership } from "../shard/shard-options.ts";
-import { defaultDeadlines } from "./deadlines.ts";
-import type { Deadlines } from "./deadlines.ts";
-import { claimOf } from "./lease-claim.ts";
-import type { Claim, Moment, StandIn } from "./lease-claim.ts";
+import { defaultClusterTimeouts } from "./deadlines.ts";
+import type { ClusterTimeouts } from "./deadlines.ts";
+import { decodeLeaseClaim } from "./lease-claim.ts";
+import type { LeaseClaim, ClockReading, BackgroundLeaseRenewer } from "./lease-claim.ts";
 
 /**
  * Other nodes wait for this multiple of the lease duration, because clocks may run at different
  * speeds.
  */
-const MORE_THAN_HELD = 1.1;
+const CLOCK_DRIFT_FACTOR = 1.1;
 /** A gap of this length between successful polls indicates that the lease stream had no leader. */
 const SILENCE_MS = 1_000;
 /**
@@ -42,12 +42,12 @@ const SILENCE_MS = 1_000;
  * only mean that one server lags.
  */
 const LOST_MS = 3_000;
-const GIVE_BACK_TRIES = 2;
+const RELEASE_TRIES = 2;
 /** Older claims are purged after every this many claims, since only the last one matters. */
 const KEPT_CLAIMS = 64;
 
 /** A claim that this node has observed, with its sequence number in the stream. */
-interface SeenClaim extends Claim {
+interface SeenClaim extends LeaseClaim {
   readonly sequence: number;
   /** The monotonic time at which this node first saw the claim. */
   readonly seenAt: number;
@@ -61,19 +61,19 @@ export interface LeaderLeaseOptions {
   readonly node: string;
   /** Returns the id of the database in the node's rows, or undefined while it is unknown. */
   readonly databaseId?: (() => string | undefined) | undefined;
-  readonly deadlines?: Deadlines | undefined;
-  readonly standIn?: StandIn | undefined;
+  readonly deadlines?: ClusterTimeouts | undefined;
+  readonly standIn?: BackgroundLeaseRenewer | undefined;
 }
 
 export class LeaderLease implements Leadership {
   readonly #options: LeaderLeaseOptions;
   #process: string;
-  readonly #deadlines: Deadlines;
+  readonly #deadlines: ClusterTimeouts;
   #seen: SeenClaim;
   /**
    * The time at which this process sent its latest successful claim, or undefined if it holds none.
    */
-  #granted: Moment | undefined;
+  #granted: ClockReading | undefined;
   /** Whether the term has ended, so that the lease must be taken again instead of renewed. */
   #hasEnded = true;
   /**
@@ -94,7 +94,7 @@ export class LeaderLease implements Leadership {
   constructor(options: LeaderLeaseOptions) {
     this.#options = options;
     this.#process = newProcess(options.random);
-    this.#deadlines = options.deadlines ?? defaultDeadlines;
+    this.#deadlines = options.deadlines ?? defaultClusterTimeouts;
     const seenAt = options.clock.monotonic();
     this.#seen = { ...noClaim, holdMs: 0, sequence: 0, seenAt };
     this.#answered = { since: seenAt, last: seenAt };
@@ -102,7 +102,7 @@ export class LeaderLease implements Leadership {
 
   get isHeld(): boolean {
     if (this.#isRecent) return true;
-    this.#hearStandIn();
+    this.#readBackgroundRenewal();
     return this.#isRecent;
   }
 
@@ -117,7 +117,7 @@ export class LeaderLease implements Leadership {
   }
 
   /** The newest claim that is known. */
-  get claim(): Claim {
+  get claim(): LeaseClaim {
     return this.#seen;
   }
 
@@ -133,7 +133,7 @@ export class LeaderLease implements Leadership {
     const { node, seenAt, holdMs } = this.#seen;
     const age = this.#options.clock.monotonic() - seenAt;
     const isFree = node === "" || this.isOurs || this.isGivenToUs;
-    return isFree ? age : age - holdMs * MORE_THAN_HELD;
+    return isFree ? age : age - holdMs * CLOCK_DRIFT_FACTOR;
   }
 
   /**
@@ -165,24 +165,24 @@ export class LeaderLease implements Leadership {
     const message = await stream.get(lastSequence, "leader");
     // The claim was purged or is not readable yet, so leave it to the next poll.
     if (message === null) return;
-    const claim = claimOf(message.data);
+    const claim = decodeLeaseClaim(message.data);
     // A stream that lost claims may have grown to the same length again.
     const { sequence, process } = this.#seen;
-    if (lastSequence === sequence && claim.process !== process) this.#forget();
+    if (lastSequence === sequence && claim.process !== process) this.#reset();
     this.#shortSince = undefined;
-    this.#saw(lastSequence, claim);
+    this.#recordClaim(lastSequence, claim);
   }
 
   #endsEarly(now: number): void {
     this.#shortSince ??= now;
-    if (now - this.#shortSince >= LOST_MS) this.#forget();
+    if (now - this.#shortSince >= LOST_MS) this.#reset();
   }
 
   /**
    * Resets the state after the servers have lost claims. They may have lost records too, so a
    * leader must take over the log again.
    */
-  #forget(): void {
+  #reset(): void {
     this.end();
     this.#process = newProcess(this.#options.random);
     this.#shortSince = undefined;
@@ -207,7 +207,7 @@ export class LeaderLease implements Leadership {
    * hold it.
    */
   async renew(): Promise<boolean> {
-    this.#hearStandIn();
+    this.#readBackgroundRenewal();
     this.#beat();
     return !this.#hasEnded && this.isOurs && (await this.#write(this.#seen.epoch));
   }
@@ -228,7 +228,7 @@ export class LeaderLease implements Leadership {
     // return it yet.
     if (to !== "") await this.#sending;
     // Retry, because a renewal that was in flight may take the sequence number first.
-    for (let tries = 0; this.isOurs && tries < GIVE_BACK_TRIES; tries++) {
+    for (let tries = 0; this.isOurs && tries < RELEASE_TRIES; tries++) {
       const { epoch: last, holdMs } = this.#seen;
       const isStored = await this.#publish({ ...noClaim, node: to, epoch: last, holdMs });
       if (!isStored) await this.look().catch(() => undefined);
@@ -250,7 +250,7 @@ export class LeaderLease implements Leadership {
     return !this.#hasEnded && this.isOurs && this.#shortSince === undefined;
   }
 
-  #now(): Moment {
+  #now(): ClockReading {
     const { clock } = this.#options;
     return { monotonic: clock.monotonic(), wall: clock.now() };
   }
@@ -261,10 +261,10 @@ export class LeaderLease implements Leadership {
     this.#options.standIn?.beat(this.#isRenewable ? renewal : undefined);
   }
 
-  #hearStandIn(): void {
+  #readBackgroundRenewal(): void {
     const renewal = this.#isRenewable ? this.#options.standIn?.renewed() : undefined;
     if (renewal?.process !== this.#process || renewal.epoch !== this.#seen.epoch) return;
-    this.#saw(renewal.sequence, this.#seen);
+    this.#recordClaim(renewal.sequence, this.#seen);
     this.#grant(renewal.sent);
   }
 
@@ -272,7 +272,7 @@ export class LeaderLease implements Leadership {
    * Records a successful claim. The lease counts from when the claim was sent, however late the
    * response is.
    */
-  #grant(sent: Moment): void {
+  #grant(sent: ClockReading): void {
     assert(!this.#hasEnded, "A lease that has ended must be taken again");
     if (sent.monotonic >= (this.#granted?.monotonic ?? 0)) this.#granted = sent;
   }
@@ -295,7 +295,7 @@ export class LeaderLease implements Leadership {
   }
 
   /** Publishes a claim, and returns whether it is known to be stored. */
-  async #publish(given: Claim): Promise<boolean> {
+  async #publish(given: LeaseClaim): Promise<boolean> {
     const { stream, databaseId } = this.#options;
     const claim = { ...given, database: databaseId?.() ?? this.#seen.database };
     // If the stream has lost claims, a matching sequence would not prove that the previous claim
@@ -305,12 +305,12 @@ export class LeaderLease implements Leadership {
     const sequence = this.#seen.sequence + 1;
     const outcome = await stream.publish(sequence, 0, Buffer.from(JSON.stringify(claim)));
     if (outcome.kind !== "stored") return false;
-    this.#saw(sequence, claim);
+    this.#recordClaim(sequence, claim);
     if (sequence % KEPT_CLAIMS === 0) void stream.purgeBefore(sequence).catch(() => undefined);
     return true;
   }
 
-  #saw(sequence: number, claim: Claim): void {
+  #recordClaim(sequence: number, claim: LeaseClaim): void {
     if (sequence <= this.#seen.sequence) return;
     this.#seen = { ...claim, sequence, seenAt: this.#options.clock.monotonic() };
   }

@@ -5,7 +5,7 @@ import type { Channel } from "../ports/network.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { LeaderNetwork } from "./leader-network.ts";
-import { peerName, Roster } from "./roster.ts";
+import { peerName, ReplicaRoster } from "./roster.ts";
 
 async function leaders() {
   const clock = new SimulatedClock();
@@ -16,7 +16,7 @@ async function leaders() {
     const peers = all.connect(peerName(own()), clock);
     const state = { holdsLease: true, heard: [] as string[] };
     const parts = { clock, random, peers, own, holdsLease: () => state.holdsLease };
-    const network = new LeaderNetwork({ ...parts, roster: new Roster(peers, clock, own) });
+    const network = new LeaderNetwork({ ...parts, roster: new ReplicaRoster(peers, clock, own) });
     const read = (channel: Channel): Channel => {
       const data = (bytes: Buffer): void => void state.heard.push(String(bytes));
       channel.read({ data, closed: () => void state.heard.push("closed") });

@@ -16,11 +16,11 @@ import { LINK_VERSION } from "./link.ts";
 import type { NodeStream } from "./node-stream.ts";
 import { NodeStreams } from "./node-streams.ts";
 import type { Peers } from "./peers.ts";
-import { leaderAmong, peerName } from "./roster.ts";
-import type { Roster, ShardReplica } from "./roster.ts";
+import { findShardLeader, peerName } from "./roster.ts";
+import type { ReplicaRoster, ShardReplica } from "./roster.ts";
 
-const TAKEN_MS_MAX = 1_000;
-const LEASE_LOOK_MS = 20;
+const ACCEPT_MS_MAX = 1_000;
+const LEASE_POLL_MS = 20;
 
 type Leadership = Pick<ShardReplica, "shard" | "epoch">;
 
@@ -28,7 +28,7 @@ export interface LeaderNetworkParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly peers: Peers;
-  readonly roster: Roster;
+  readonly roster: ReplicaRoster;
   readonly own: () => ShardReplica;
   /** Returns whether this process leads its shard and has a valid lease. */
   readonly holdsLease: () => boolean;
@@ -43,7 +43,8 @@ export class LeaderNetwork implements Network {
 
   constructor(parts: LeaderNetworkParts) {
     this.#parts = parts;
-    const onStream = (port: string, stream: NodeStream): boolean => this.#take(port, stream);
+    const onStream = (port: string, stream: NodeStream): boolean =>
+      this.#acceptStream(port, stream);
     this.#streams = new NodeStreams({ ...parts, node: peerName(parts.own()), onStream });
     parts.roster.onNews(({ shard, epoch }) => {
       for (const [stream, other] of this.#open) {
@@ -59,11 +60,11 @@ export class LeaderNetwork implements Network {
 
   async connect(address: string): Promise<Channel> {
     const { roster, own, holdsLease, clock } = this.#parts;
-    const leader = leaderAmong(roster.replicas, Number(address));
+    const leader = findShardLeader(roster.replicas, Number(address));
     if (leader === undefined || !holdsLease()) throw noLeader(address);
     const port = ["link", LINK_VERSION, own().shard, own().epoch, leader.epoch].join(" ");
     const stream = this.#streams.open(peerName(leader), { port, ends: {} });
-    const isTaken = await within(clock, TAKEN_MS_MAX, stream.isTaken);
+    const isTaken = await within(clock, ACCEPT_MS_MAX, stream.isTaken);
     if (isTaken === true && !stream.destroyed) return this.#channelOf(stream, leader);
     stream.destroy();
     throw noLeader(address);
@@ -73,7 +74,7 @@ export class LeaderNetwork implements Network {
     this.#streams.close();
   }
 
-  #take(port: string, stream: NodeStream): boolean {
+  #acceptStream(port: string, stream: NodeStream): boolean {
     const [, version, shard = 0, epoch = 0, asked] = port.split(" ").map(Number);
     const { own, holdsLease } = this.#parts;
     const isForUs = version === LINK_VERSION && asked === own().epoch && holdsLease();
@@ -105,7 +106,7 @@ export class LeaderNetwork implements Network {
     stream.on("data", (bytes: Buffer) => {
       if (holdsLease()) return reader.data(bytes);
       stream.pause().unshift(bytes);
-      clock.after(LEASE_LOOK_MS, () => stream.resume());
+      clock.after(LEASE_POLL_MS, () => stream.resume());
     });
     stream.once("close", () => reader.closed());
   }

@@ -12,9 +12,9 @@ import { within } from "../ports/sleep.ts";
 import { findSuccessor } from "./find-successor.ts";
 import type { LeaderLease } from "./leader-lease.ts";
 import type { LogHolds } from "./log-holds.ts";
-import type { Members } from "./members.ts";
+import type { ClusterMembers } from "./members.ts";
 import type { ClusterNodeOptions, Leader } from "./node-options.ts";
-import { askNode } from "./node-request.ts";
+import { sendNodeRequest } from "./node-request.ts";
 import type { NodeRows } from "./node-rows.ts";
 
 /** The interval at which a leader with a full disk tries to hand over. */
@@ -25,7 +25,7 @@ const CLOSE_MS_MAX = 10_000;
 export interface LeaderTermParts {
   readonly timeoutMs: number;
   readonly lease: LeaderLease;
-  readonly members: Members;
+  readonly members: ClusterMembers;
   readonly rows: NodeRows;
   readonly holds: LogHolds;
   /** Returns the index of the node's newest record. */
@@ -159,7 +159,7 @@ export class LeaderTerm {
     await this.#lease.giveBack(next);
     if (next === undefined || !wasOurs) return;
     // Notify the successor, which would otherwise notice only at its next tick.
-    const taking = askNode(peers, next, { kind: "lead" });
+    const taking = sendNodeRequest(peers, next, { kind: "lead" });
     await within(clock, this.#parts.timeoutMs, taking).catch(() => undefined);
   }
 }

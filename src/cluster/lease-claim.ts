@@ -5,7 +5,7 @@ import type { Epoch } from "../base/ids.ts";
 /** The duration of claims from earlier versions, which do not state one. */
 const OLD_HOLD_MS = 5_000;
 
-export interface Claim {
+export interface LeaseClaim {
   /** The name of the node, or "" if the lease was released without a successor. */
   readonly node: string;
   /**
@@ -23,30 +23,30 @@ export interface Claim {
 }
 
 /** A point in time according to the main thread's monotonic clock and the wall clock. */
-export interface Moment {
+export interface ClockReading {
   readonly monotonic: number;
   readonly wall: number;
 }
 
 /** A claim of this process, as exchanged between the main thread and the lease renewal thread. */
-export interface Renewal extends Pick<Claim, "process" | "epoch"> {
+export interface LeaseRenewal extends Pick<LeaseClaim, "process" | "epoch"> {
   readonly sequence: number;
-  readonly sent: Moment;
+  readonly sent: ClockReading;
 }
 
 /** Renews the lease while the event loop is blocked: see stall-watch.ts. */
-export interface StandIn {
+export interface BackgroundLeaseRenewer {
   /**
    * Signals that the main thread is running. Call it at each renewal, and with undefined when the
    * lease ends.
    */
-  beat(held: Renewal | undefined): void;
+  beat(held: LeaseRenewal | undefined): void;
   /** Returns the newest renewal that the other thread has made since the last call, if any. */
-  renewed(): Renewal | undefined;
+  renewed(): LeaseRenewal | undefined;
 }
 
-export function claimOf(data: Buffer): Claim {
-  const claim = JSON.parse(data.toString()) as Record<keyof Claim, unknown>;
+export function decodeLeaseClaim(data: Buffer): LeaseClaim {
+  const claim = JSON.parse(data.toString()) as Record<keyof LeaseClaim, unknown>;
   return {
     node: String(claim.node),
     process: String(claim.process),

@@ -7,7 +7,7 @@
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 
-const LOOK_MS = 2_000;
+const CHECK_INTERVAL_MS = 2_000;
 
 /**
  * The result of probing a server. "connects" means that it accepts connections but cannot serve the
@@ -15,7 +15,7 @@ const LOOK_MS = 2_000;
  */
 export type BrokerState = "answers" | "connects" | "unreachable";
 
-export interface BrokerChoice {
+export interface BrokerSwitcher {
   /** The "host:port" of each server. */
   readonly servers: readonly string[];
   /** Returns the server that the connection uses, or undefined if the connection is closed. */
@@ -27,7 +27,7 @@ export interface BrokerChoice {
   moveTo(server: string): Promise<void>;
 }
 
-export interface BrokerReports {
+export interface BrokerSwitchCallbacks {
   readonly warn?: ((message: string) => void) | undefined;
   /** Called after each check with whether most servers are unreachable. */
   readonly onMinority: (isInMinority: boolean) => void;
@@ -35,12 +35,12 @@ export interface BrokerReports {
 
 /** Monitors the connection until it is closed. */
 export async function leaveCutOffBrokers(
-  brokers: BrokerChoice,
+  brokers: BrokerSwitcher,
   clock: Clock,
-  { warn, onMinority }: BrokerReports,
+  { warn, onMinority }: BrokerSwitchCallbacks,
 ): Promise<void> {
   for (;;) {
-    await sleep(clock, LOOK_MS);
+    await sleep(clock, CHECK_INTERVAL_MS);
     const current = brokers.current();
     if (current === undefined) return;
     if (await brokers.answers()) {

@@ -40,14 +40,14 @@ type Message =
  * The local shard's clock. Each frame advances it to the sender's time, so that an effect never
  * appears older than its cause.
  */
-export interface SharedTime {
+export interface CausalClock {
   readonly now: number;
   notBefore(time: number): void;
 }
 
 export interface LinkHost {
   readonly clock: Clock;
-  readonly time: SharedTime;
+  readonly time: CausalClock;
   /** Handles a call or a notice from the other process. */
   serve(name: string, args: readonly unknown[]): unknown;
   /**
@@ -81,7 +81,7 @@ export class Link {
   constructor(channel: Channel, host: LinkHost) {
     this.#channel = channel;
     this.#host = host;
-    channel.read({ data: (bytes) => this.#arrived(bytes), closed: () => this.close() });
+    channel.read({ data: (bytes) => this.#receive(bytes), closed: () => this.close() });
   }
 
   /**
@@ -89,7 +89,7 @@ export class Link {
    * serialized at the end of the tick, and must not change before that.
    */
   call(name: string, args: readonly unknown[]): Promise<unknown> {
-    if (this.#isClosed) return Promise.reject(lostAnswer());
+    if (this.#isClosed) return Promise.reject(lostResponseError());
     return new Promise((resolve, reject) => {
       this.#callers.set(++this.#lastId, { resolve, reject });
       this.#send([CALL, name, args, this.#lastId]);
@@ -106,7 +106,7 @@ export class Link {
     this.#isClosed = true;
     this.#channel.close();
     this.#host.closed();
-    for (const caller of this.#callers.values()) caller.reject(lostAnswer());
+    for (const caller of this.#callers.values()) caller.reject(lostResponseError());
     this.#callers.clear();
   }
 
@@ -129,7 +129,7 @@ export class Link {
     if (this.#channel.waitingBytes > WAITING_BYTES_MAX) this.close();
   }
 
-  #arrived(piece: Buffer): void {
+  #receive(piece: Buffer): void {
     this.#pieces.push(piece);
     this.#piecesBytes += piece.length;
     if (this.#piecesBytes < this.#neededBytes) return;
@@ -138,22 +138,22 @@ export class Link {
       const end = LENGTH_BYTES + (bytes.length < LENGTH_BYTES ? 0 : bytes.readUInt32LE());
       this.#neededBytes = end;
       if (bytes.length < end) break;
-      this.#take(bytes.subarray(LENGTH_BYTES, end));
+      this.#handleFrame(bytes.subarray(LENGTH_BYTES, end));
       bytes = bytes.subarray(end);
     }
     this.#pieces = bytes.length === 0 ? [] : [bytes];
     this.#piecesBytes = bytes.length;
   }
 
-  #take(frame: Buffer): void {
+  #handleFrame(frame: Buffer): void {
     const deserializer = new DefaultDeserializer(frame);
     deserializer.readHeader();
     const [time, messages] = deserializer.readValue() as [number, Message[]];
     this.#host.time.notBefore(time);
     for (const message of messages) {
       if (this.#isClosed) return;
-      if (message[0] === NOTICE) this.#hear(message[1], message[2]);
-      else if (message[0] === CALL) void this.#answer(message[1], message[2], message[3]);
+      if (message[0] === NOTICE) this.#handleNotice(message[1], message[2]);
+      else if (message[0] === CALL) void this.#handleCall(message[1], message[2], message[3]);
       else {
         const caller = this.#callers.get(message[1]);
         this.#callers.delete(message[1]);
@@ -163,7 +163,7 @@ export class Link {
     }
   }
 
-  #hear(name: string, args: readonly unknown[]): void {
+  #handleNotice(name: string, args: readonly unknown[]): void {
     try {
       this.#host.serve(name, args);
     } catch (error) {
@@ -171,7 +171,7 @@ export class Link {
     }
   }
 
-  async #answer(name: string, args: readonly unknown[], id: number): Promise<void> {
+  async #handleCall(name: string, args: readonly unknown[], id: number): Promise<void> {
     try {
       this.#send([RESULT, id, await this.#host.serve(name, args)]);
     } catch (error) {
@@ -188,7 +188,7 @@ function isPlain(value: unknown): boolean {
   return isBytes(value) || (typeof value !== "object" && typeof value !== "function");
 }
 
-export function lostAnswer(): CronosError {
+export function lostResponseError(): CronosError {
   const text = "A database process does not respond: the request may or may not have been applied";
   return unknownOutcomeError(text);
 }

@@ -13,7 +13,7 @@ import type { Clock, Timer } from "../ports/clock.ts";
 import type { Channel, Listening, Network } from "../ports/network.ts";
 import { within } from "../ports/sleep.ts";
 import { Link } from "./link.ts";
-import type { SharedTime } from "./link.ts";
+import type { CausalClock } from "./link.ts";
 import { SHARDS_MAX } from "./slot-map.ts";
 
 const REDIAL_MS = 50;
@@ -21,7 +21,7 @@ const REDIAL_MS = 50;
 const FAST_REDIAL = { failures: 40, ms: 10 };
 /** With `mayBeAbsent`, redialling slows down after this many consecutive failures. */
 const SLOW_REDIAL = { failures: 130, ms: 1_000 };
-const HEARD_MS_MAX = 2_000;
+const DELIVERY_MS_MAX = 2_000;
 /** How long requests wait for a process to restart after it has exited. */
 export const RESTART_MS_MAX = 10_000;
 
@@ -31,7 +31,7 @@ export interface LinksParts {
   readonly network: Network;
   readonly addressOf: (shard: number) => string;
   readonly clock: Clock;
-  readonly time: SharedTime;
+  readonly time: CausalClock;
   readonly onFault: (error: unknown) => void;
   readonly olderNode?: () => string | undefined;
   /** Whether some shards may permanently have no process. */
@@ -50,14 +50,14 @@ type Result<Call> = Call extends (...args: never) => infer Value ? Awaited<Value
  * The implementations of a service's calls. Each receives the caller's shard number before the
  * arguments.
  */
-export type Handlers<Calls> = {
+export type ServiceHandlers<Calls> = {
   readonly [Name in keyof Calls]: (
     from: number,
     ...args: Arguments<Calls[Name]>
   ) => Result<Calls[Name]> | Promise<Result<Calls[Name]>>;
 };
 
-export interface Service<Calls> {
+export interface LinkService<Calls> {
   /**
    * Calls the process of a shard, directly if it is the local shard. Rejects with UNAVAILABLE if
    * there is no link.
@@ -78,14 +78,14 @@ export interface Service<Calls> {
 type Handler = (from: number, ...args: readonly unknown[]) => unknown;
 
 /** The handshake that decides whether a link is accepted. Both ends must reach the same result. */
-export interface Doorman {
+export interface LinkHandshake {
   /** Returns the serializable value that is passed to admits() at the other end. */
   greeting(other: number): unknown;
   admits(other: number, greeting: unknown): boolean;
 }
 
 /** A period during which there is no link to a process. */
-interface Gap {
+interface Outage {
   /**
    * Resolves when the link is back or the wait has timed out. The field is undefined after that.
    */
@@ -97,12 +97,12 @@ export class Links {
   readonly own: number;
   /** Converts an error before it is sent to a remote caller. See LinkHost. */
   describe: (error: unknown) => CronosError = toCronosError;
-  doorman: Doorman | undefined;
+  doorman: LinkHandshake | undefined;
   readonly #parts: LinksParts;
   readonly #links: (Link | undefined)[] = [];
   /** The links whose handshake is not complete. */
   readonly #waiting = new Set<Link>();
-  readonly #gaps: (Gap | undefined)[] = [];
+  readonly #outages: (Outage | undefined)[] = [];
   readonly #handlers = new Map<string, Handler>([["ping", () => {}]]);
   readonly #services: string[] = [];
   /** The services that the other end of each link has announced. */
@@ -155,7 +155,7 @@ export class Links {
    * Registers a service and returns its client. All services must be registered before the first
    * link opens.
    */
-  offer<Calls>(service: string, handlers: Handlers<Calls>): Service<Calls> {
+  offer<Calls>(service: string, handlers: ServiceHandlers<Calls>): LinkService<Calls> {
     this.#services.push(service);
     const names = new Map<string, string>();
     for (const [name, handler] of Object.entries(handlers)) {
@@ -198,23 +198,23 @@ export class Links {
    * timeout, when the process is still down.
    */
   whenUp(shard: number): Promise<void> | undefined {
-    const isNew = this.#gaps[shard] === undefined && this.to(shard) === undefined;
+    const isNew = this.#outages[shard] === undefined && this.to(shard) === undefined;
     if (isNew) this.awaitNext(shard);
-    return this.#gaps[shard]?.over;
+    return this.#outages[shard]?.over;
   }
 
   /**
    * Makes requests wait for the next link to a shard, even while the current link is still open.
    */
   awaitNext(shard: number): void {
-    if (this.#isClosed || this.#gaps[shard]?.over !== undefined) return;
-    this.#beginGap(shard);
+    if (this.#isClosed || this.#outages[shard]?.over !== undefined) return;
+    this.#beginOutage(shard);
   }
 
   /** Resolves when the other processes have received all earlier messages, or do not respond. */
   async heard(): Promise<void> {
     const pings = this.others.map((shard) => this.#call(shard, "ping", []));
-    await within(this.#parts.clock, HEARD_MS_MAX, Promise.allSettled(pings));
+    await within(this.#parts.clock, DELIVERY_MS_MAX, Promise.allSettled(pings));
   }
 
   async listen(): Promise<void> {
@@ -242,7 +242,7 @@ export class Links {
     this.#listening?.close();
     for (const timer of this.#redials) timer?.cancel();
     for (const link of [...this.#links, ...this.#waiting]) link?.close();
-    for (const gap of this.#gaps) gap?.end();
+    for (const gap of this.#outages) gap?.end();
   }
 
   async #call(shard: number, name: string, args: readonly unknown[]): Promise<unknown> {
@@ -250,7 +250,7 @@ export class Links {
     if (refusal !== undefined) throw refusal;
     if (shard === this.own) return this.#serve(shard, name, args);
     const link = this.#links[shard];
-    if (link === undefined) throw shardDown(shard);
+    if (link === undefined) throw shardDownError(shard);
     return link.call(name, args);
   }
 
@@ -299,7 +299,7 @@ export class Links {
     this.drop(shard);
     this.#links[shard] = link;
     for (const listener of this.#ups) listener(shard);
-    this.#gaps[shard]?.end();
+    this.#outages[shard]?.end();
   }
 
   #down(shard: number): void {
@@ -318,8 +318,8 @@ export class Links {
     this.#redials[shard] = clock.after(ms, () => this.dial(shard, failures));
   }
 
-  #beginGap(shard: number): void {
-    const gap: Gap = { over: undefined, end: () => {} };
+  #beginOutage(shard: number): void {
+    const gap: Outage = { over: undefined, end: () => {} };
     const timer = this.#parts.clock.after(RESTART_MS_MAX, () => gap.end());
     gap.over = new Promise((resolve) => {
       gap.end = () => {
@@ -328,7 +328,7 @@ export class Links {
         resolve();
       };
     });
-    this.#gaps[shard] = gap;
+    this.#outages[shard] = gap;
   }
 }
 
@@ -340,11 +340,11 @@ function withShard(error: CronosError, shard: number): CronosError {
 }
 
 /** Creates an array with one value for each possible shard process. */
-export function byProcess<T>(make: () => T): T[] {
+export function createPerShard<T>(make: () => T): T[] {
   return Array.from({ length: SHARDS_MAX }, make);
 }
 
-export function shardDown(shard: number): CronosError {
+export function shardDownError(shard: number): CronosError {
   const text = `Shard ${shard} is not running: it is still starting, or see the server's log`;
   return notRunError(text, { shard });
 }

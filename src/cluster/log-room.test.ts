@@ -5,7 +5,7 @@ import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { LogRoom } from "./log-room.ts";
+import { LogSpaceGuard } from "./log-room.ts";
 
 const value = "x".repeat(100_000);
 
@@ -70,7 +70,7 @@ test("a log larger than the free space is trimmed, past a backup only after a re
   const trims: number[] = [];
   let freeBytes = 6_000_000;
   const sizes = { freeBytes: async () => freeBytes, otherLogsBytes: async () => 0 };
-  const room = new LogRoom({
+  const room = new LogSpaceGuard({
     stream,
     clock,
     brokerSpace: { ...sizes, reportFull: () => {}, onFull: () => {} },
@@ -99,7 +99,7 @@ test("records that outrun the trimming are refused before the limit, claims are 
     publish: async (_sequence, _fence, data) => ((bytes += data.length), { kind: "stored" }),
   } as Partial<ShardStream> as ShardStream;
   const sizes = { freeBytes: async () => limitBytes - bytes, otherLogsBytes: async () => 0 };
-  const room = new LogRoom({
+  const room = new LogSpaceGuard({
     stream,
     clock,
     brokerSpace: { ...sizes, reportFull: () => assert.fail(), onFull: () => {} },

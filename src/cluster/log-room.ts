@@ -24,7 +24,7 @@ import type { BrokerSpace } from "./broker-space.ts";
  * After messages have been rejected for this long, the log is no longer retained even for slow
  * nodes and their backups.
  */
-const PATIENCE_MS = 10_000;
+const URGENT_AFTER_MS = 10_000;
 /** A log below this size is not considered the cause of full servers. */
 const BYTES_MIN = 1024 * 1024;
 /**
@@ -36,7 +36,7 @@ const SENT_BYTES_MIN = BYTES_MIN / 8;
 /** Records must leave an eighth of a limit free, up to this maximum. */
 const RESERVE_BYTES_MAX = 64 * 1024 * 1024;
 
-export interface LogRoomParts {
+export interface LogSpaceGuardParts {
   readonly stream: ShardStream;
   readonly clock: Clock;
   readonly brokerSpace?: BrokerSpace | undefined;
@@ -49,8 +49,8 @@ export interface LogRoomParts {
   readonly onError?: ((error: CronosError) => void) | undefined;
 }
 
-export class LogRoom {
-  readonly #parts: LogRoomParts;
+export class LogSpaceGuard {
+  readonly #parts: LogSpaceGuardParts;
   /** The size of the logs of all shards at the first refusal. */
   #fullAtBytes: number | undefined;
   /** The monotonic time of the next measurement. */
@@ -71,9 +71,9 @@ export class LogRoom {
   #isBusy = false;
   #hasWarned = false;
 
-  constructor(parts: LogRoomParts) {
+  constructor(parts: LogSpaceGuardParts) {
     this.#parts = parts;
-    parts.brokerSpace?.onFull((logsBytes) => this.#heardFull(logsBytes));
+    parts.brokerSpace?.onFull((logsBytes) => this.#onFullReport(logsBytes));
   }
 
   /** Wraps a stream in order to count sent bytes, enforce the reserve and observe rejections. */
@@ -123,7 +123,7 @@ export class LogRoom {
     this.#dueAtMs = this.#parts.clock.monotonic() + MEASURE_MS;
     // After a failure, the next refusal or measurement tries again.
     const ended = (): void => void (this.#isBusy = false);
-    this.#makeRoom().then(ended, ended);
+    this.#freeSpace().then(ended, ended);
   }
 
   get #isDue(): boolean {
@@ -136,12 +136,12 @@ export class LogRoom {
   #refused(by: "servers" | "here"): void {
     const now = this.#parts.clock.monotonic();
     const { first, last } = this.#refusals;
-    this.#refusals = { first: now - last > PATIENCE_MS / 2 ? now : first, last: now };
+    this.#refusals = { first: now - last > URGENT_AFTER_MS / 2 ? now : first, last: now };
     if (this.#refusedBy !== "servers") this.#refusedBy = by;
     this.tick();
   }
 
-  async #makeRoom(): Promise<void> {
+  async #freeSpace(): Promise<void> {
     const { stream, applied, held } = this.#parts;
     const isRefused = this.#refusedBy !== undefined;
     const isFull = this.#refusedBy === "servers";
@@ -152,7 +152,7 @@ export class LogRoom {
     const state = `have ${inMb(freeBytes)} left, with ${inMb(bytes)} in stream ${stream.name}`;
     if (!isFull) this.#warn(state);
     const { own, others } = applied();
-    const isUrgent = isRefused && this.#refusals.last - this.#refusals.first >= PATIENCE_MS;
+    const isUrgent = isRefused && this.#refusals.last - this.#refusals.first >= URGENT_AFTER_MS;
     const needed = Math.min(own, ...(isUrgent ? [] : others));
     // As long as nothing is refused, there is no reason to break a backup of this node.
     await this.#trim((isRefused ? needed : held(needed)) + 1);
@@ -189,7 +189,7 @@ export class LogRoom {
     this.#warn(`are full, with ${inMb(logsBytes)} in the logs`);
   }
 
-  #heardFull(logsBytes: number): void {
+  #onFullReport(logsBytes: number): void {
     if (logsBytes < BYTES_MIN) return;
     this.#fullAtBytes ??= logsBytes;
     this.#dueAtMs = -Infinity;

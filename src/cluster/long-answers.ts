@@ -6,7 +6,7 @@
 import type { Clock, Timer } from "../ports/clock.ts";
 
 /** The size of a chunk. Together with its headers, it fits the default `max_payload` of NATS. */
-export const PIECE_BYTES = 1000 * 1000;
+export const RESPONSE_CHUNK_BYTES = 1000 * 1000;
 /**
  * The maximum number of unfinished responses. A node fetches one at a time, so any excess has been
  * abandoned.
@@ -14,13 +14,13 @@ export const PIECE_BYTES = 1000 * 1000;
 const KEPT_MAX = 4;
 const KEPT_MS = 10_000;
 
-export interface AnswerPiece {
+export interface ResponseChunk {
   readonly data: Uint8Array;
   /** The id of the next chunk, or undefined in the last chunk. */
   readonly next: string | undefined;
 }
 
-export class LongAnswers {
+export class ChunkedResponses {
   readonly #clock: Clock;
   /**
    * The prefix of chunk ids. It differs between processes, so that a restarted node never continues
@@ -35,18 +35,18 @@ export class LongAnswers {
     this.#prefix = String(clock.now());
   }
 
-  first(answer: Uint8Array): AnswerPiece {
-    if (answer.length <= PIECE_BYTES) return { data: answer, next: undefined };
+  first(answer: Uint8Array): ResponseChunk {
+    if (answer.length <= RESPONSE_CHUNK_BYTES) return { data: answer, next: undefined };
     const [oldest = ""] = this.#kept.keys();
     if (this.#kept.size === KEPT_MAX) this.#take(oldest);
     const next = `${this.#prefix}-${++this.#count}`;
     const timer = this.#clock.after(KEPT_MS, () => this.#take(next));
-    this.#kept.set(next, { rest: answer.subarray(PIECE_BYTES), timer });
-    return { data: answer.subarray(0, PIECE_BYTES), next };
+    this.#kept.set(next, { rest: answer.subarray(RESPONSE_CHUNK_BYTES), timer });
+    return { data: answer.subarray(0, RESPONSE_CHUNK_BYTES), next };
   }
 
   /** Returns the chunk with this id, or undefined if the response has expired. */
-  next(name: string): AnswerPiece | undefined {
+  next(name: string): ResponseChunk | undefined {
     const rest = this.#take(name);
     return rest && this.first(rest);
   }

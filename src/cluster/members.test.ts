@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { encodeNews, Members } from "./members.ts";
-import type { News } from "./members.ts";
+import { encodeHeartbeat, ClusterMembers } from "./members.ts";
+import type { Heartbeat } from "./members.ts";
 
-function news(node: string, index: number, more: Partial<News> = {}): Buffer {
-  return encodeNews({ node, index, applied: index, isJoining: false, ...more });
+function news(node: string, index: number, more: Partial<Heartbeat> = {}): Buffer {
+  return encodeHeartbeat({ node, index, applied: index, isJoining: false, ...more });
 }
 
-test("Members counts the nodes that are better candidates than this node", async () => {
+test("ClusterMembers counts the nodes that are better candidates than this node", async () => {
   const clock = new SimulatedClock();
-  const members = new Members(clock, "b");
+  const members = new ClusterMembers(clock, "b");
   members.hear(news("a", 10));
   members.hear(news("b", 99));
   members.hear(news("c", 12));
@@ -31,9 +31,9 @@ test("Members counts the nodes that are better candidates than this node", async
   assert.equal(members.betterThan(0), 0);
 });
 
-test("Members reports whether a node recently announced that it leads", async () => {
+test("ClusterMembers reports whether a node recently announced that it leads", async () => {
   const clock = new SimulatedClock();
-  const members = new Members(clock, "b");
+  const members = new ClusterMembers(clock, "b");
   members.hear(news("a", 10, { leads: true }));
   members.hear(news("c", 10));
   assert.deepEqual([members.isLeading("a", 100), members.isLeading("c", 100)], [true, false]);
@@ -41,9 +41,9 @@ test("Members reports whether a node recently announced that it leads", async ()
   assert.equal(members.isLeading("a", 100), false);
 });
 
-test("Members retains the log for nodes that were seen in the last hour", async () => {
+test("ClusterMembers retains the log for nodes that were seen in the last hour", async () => {
   const clock = new SimulatedClock();
-  const members = new Members(clock, "b");
+  const members = new ClusterMembers(clock, "b");
   assert.equal(members.neededFrom, 1, "no other node may have what is trimmed");
   members.hear(news("a", 10, { applied: 4 }));
   await clock.advance(3_000_000);
@@ -55,8 +55,8 @@ test("Members retains the log for nodes that were seen in the last hour", async 
   assert.equal(members.neededFrom, 1);
 });
 
-test("Members prefers candidates whose disks are not full", () => {
-  const members = new Members(new SimulatedClock(), "b");
+test("ClusterMembers prefers candidates whose disks are not full", () => {
+  const members = new ClusterMembers(new SimulatedClock(), "b");
   members.hear(news("a", 5, { isFull: true }));
   members.hear(news("c", 5));
   assert.equal(members.betterThan(5), 0);

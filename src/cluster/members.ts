@@ -8,7 +8,7 @@ import { logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { ClientAddresses, NodeView } from "./cluster-view.ts";
-import { defaultDeadlines } from "./deadlines.ts";
+import { defaultClusterTimeouts } from "./deadlines.ts";
 
 /** A node counts as down when it has sent no heartbeat for this time plus one request timeout. */
 const SILENT_MS = 2_500;
@@ -22,7 +22,7 @@ const KEPT_MS = 3_600_000;
 const FEATURE_LEVEL = 1;
 
 /** The heartbeat that a node periodically sends to the other nodes of its shard. */
-export interface News {
+export interface Heartbeat {
   readonly node: string;
   /** The newest record that the node has applied. */
   readonly index: number;
@@ -50,11 +50,11 @@ export interface News {
   readonly featureLevel?: number | undefined;
 }
 
-interface Member extends News {
+interface Member extends Heartbeat {
   readonly heardAt: number;
 }
 
-export class Members {
+export class ClusterMembers {
   readonly #clock: Clock;
   readonly #node: string;
   readonly #liveMs: number;
@@ -64,15 +64,15 @@ export class Members {
   /** Whether this node's disk is full, in which case other nodes are preferred as leader. */
   isFull = false;
 
-  constructor(clock: Clock, node: string, timeoutMs = defaultDeadlines.timeoutMs) {
+  constructor(clock: Clock, node: string, timeoutMs = defaultClusterTimeouts.timeoutMs) {
     this.#clock = clock;
     this.#node = node;
     this.#liveMs = SILENT_MS + timeoutMs;
   }
 
   /** Records and returns a heartbeat. Malformed heartbeats and this node's own are ignored. */
-  hear(bytes: Buffer): News | undefined {
-    const news = newsOf(bytes);
+  hear(bytes: Buffer): Heartbeat | undefined {
+    const news = decodeHeartbeat(bytes);
     if (news === undefined || news.node === this.#node) return undefined;
     this.#members.set(news.node, { ...news, heardAt: this.#clock.monotonic() });
     return news;
@@ -93,15 +93,15 @@ export class Members {
   }
 
   /** The other nodes with a recent heartbeat, most advanced first. */
-  get live(): readonly News[] {
-    return this.#heardWithin(this.#liveMs).sort((a, b) => b.applied - a.applied);
+  get live(): readonly Heartbeat[] {
+    return this.#seenWithin(this.#liveMs).sort((a, b) => b.applied - a.applied);
   }
 
   /** All other nodes that were seen within the last hour, with the age of their last heartbeat. */
-  get all(): readonly (News & { readonly isLive: boolean; readonly silentMs: number })[] {
-    const live = new Set<News>(this.live);
+  get all(): readonly (Heartbeat & { readonly isLive: boolean; readonly silentMs: number })[] {
+    const live = new Set<Heartbeat>(this.live);
     const now = this.#clock.monotonic();
-    return this.#heardWithin(KEPT_MS).map((member) => {
+    return this.#seenWithin(KEPT_MS).map((member) => {
       return { ...member, isLive: live.has(member), silentMs: Math.round(now - member.heardAt) };
     });
   }
@@ -119,7 +119,7 @@ export class Members {
 
   /** Returns whether the node has announced within the last `ms` that it is the leader. */
   isLeading(node: string, ms: number): boolean {
-    return this.#heardWithin(ms).some((member) => member.node === node && member.leads);
+    return this.#seenWithin(ms).some((member) => member.node === node && member.leads);
   }
 
   /**
@@ -146,7 +146,7 @@ export class Members {
    * two nodes. If no other node is known, as after a restart, the whole log must stay.
    */
   get neededFrom(): LogIndex {
-    const applied = this.#heardWithin(KEPT_MS).map((member) => member.applied);
+    const applied = this.#seenWithin(KEPT_MS).map((member) => member.applied);
     return logIndex(applied.length === 0 ? 1 : Math.min(...applied) + 1);
   }
 
@@ -155,21 +155,21 @@ export class Members {
     return this.live.filter(({ isJoining }) => !isJoining).map(({ applied }) => applied);
   }
 
-  #heardWithin(ms: number): Member[] {
+  #seenWithin(ms: number): Member[] {
     const since = this.#clock.monotonic() - ms;
     return [...this.#members.values()].filter(({ heardAt }) => heardAt >= since);
   }
 }
 
-export function encodeNews(news: News): Buffer {
+export function encodeHeartbeat(news: Heartbeat): Buffer {
   return Buffer.from(JSON.stringify({ featureLevel: FEATURE_LEVEL, ...news }));
 }
 
-function newsOf(bytes: Buffer): News | undefined {
+function decodeHeartbeat(bytes: Buffer): Heartbeat | undefined {
   try {
     const { node, index, applied, isJoining, ...about } = JSON.parse(
       bytes.toString(),
-    ) as Partial<News>;
+    ) as Partial<Heartbeat>;
     if (typeof node !== "string" || !isIndex(index) || !isIndex(applied)) return undefined;
     const leads = about.leads === true;
     return { ...about, node, index, applied, leads, isJoining: isJoining === true };

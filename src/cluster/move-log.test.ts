@@ -13,7 +13,7 @@ import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { SimulatedDisk } from "../ports/simulated-disk.ts";
 import { LeaderLease } from "./leader-lease.ts";
-import { moveLog } from "./move-log.ts";
+import { moveLogToCluster } from "./move-log.ts";
 
 const clock = new SimulatedClock();
 const random = new SeededRandom(7);
@@ -49,7 +49,7 @@ class Cluster {
 
   move(own: SegmentLog, node: string, stream = this.connect()): Promise<void> {
     const leases = this.leases.connect({ clock, random, faults: noFaults });
-    return moveLog({ own, stream, leases, node, clock, random });
+    return moveLogToCluster({ own, stream, leases, node, clock, random });
   }
 
   /** Opens the log as the next leader would. */
@@ -65,7 +65,7 @@ async function bodies(records: AsyncIterable<LogRecord>): Promise<string> {
   return found.join(" ");
 }
 
-test("moveLog() keeps indexes, times and records, and the next leader continues the log", async () => {
+test("moveLogToCluster() keeps indexes, times and records, and the next leader continues the log", async () => {
   const cluster = new Cluster();
   const own = await ownLog("a", 40);
   await untilSettled(clock, cluster.move(own, "n1"));
@@ -79,7 +79,7 @@ test("moveLog() keeps indexes, times and records, and the next leader continues 
   assert.equal(cluster.lease("n2").claim.node, "");
 });
 
-test("moveLog() begins a log in the middle, which a new node finds trimmed", async () => {
+test("moveLogToCluster() begins a log in the middle, which a new node finds trimmed", async () => {
   const cluster = new Cluster();
   const waiting = new StreamFollower({ stream: cluster.connect(), clock, from: logIndex(1) });
   assert.deepEqual(await untilSettled(clock, waiting.next()), []);
@@ -99,7 +99,7 @@ test("moveLog() begins a log in the middle, which a new node finds trimmed", asy
   }
 });
 
-test("moveLog() resumes after an interruption, and leaves other logs alone", async () => {
+test("moveLogToCluster() resumes after an interruption, and leaves other logs alone", async () => {
   const cluster = new Cluster();
   const own = await ownLog("a", 40);
   const other = await ownLog("b", 40);
@@ -136,7 +136,7 @@ test("if two databases are moved in at once, exactly one becomes the cluster's",
   }
 });
 
-test("moveLog() is refused while another node leads, and waits for a failed leader's lease", async () => {
+test("moveLogToCluster() is refused while another node leads, and waits for a failed leader's lease", async () => {
   const cluster = new Cluster();
   const own = await ownLog("a", 5);
   const lease = cluster.lease("n2");

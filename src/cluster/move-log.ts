@@ -27,7 +27,7 @@ import type { SegmentLog } from "../log/segments/segment-log.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
 import { sleep } from "../ports/sleep.ts";
-import type { Deadlines } from "./deadlines.ts";
+import type { ClusterTimeouts } from "./deadlines.ts";
 import { LeaderLease } from "./leader-lease.ts";
 
 /** The interval at which the lease is renewed, or polled while another node holds it. */
@@ -45,7 +45,7 @@ export interface MoveLogOptions {
   /** The stream of the lease. */
   readonly leases: ShardStream;
   readonly node: string;
-  readonly deadlines?: Deadlines | undefined;
+  readonly deadlines?: ClusterTimeouts | undefined;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -54,7 +54,7 @@ export interface MoveLogOptions {
  * Resolves when all records of the local log are in the stream. Throws INVALID_ARGUMENT if the
  * cluster has another database, and UNAVAILABLE if another node is the leader.
  */
-export async function moveLog(options: MoveLogOptions): Promise<void> {
+export async function moveLogToCluster(options: MoveLogOptions): Promise<void> {
   const { own, clock } = options;
   if (own.head === 0 || (await isMoved(options))) return;
   const lease = new LeaderLease({ ...options, stream: options.leases });
@@ -68,7 +68,7 @@ export async function moveLog(options: MoveLogOptions): Promise<void> {
       } catch (error) {
         if (!isCronosError(error, "FENCED") || attempts === ATTEMPTS_MAX) throw error;
         const epochInLog = Number(error.details["epochInLog"] ?? 0);
-        if (!(await lease.take(epochInLog))) throw led(lease.claim.node);
+        if (!(await lease.take(epochInLog))) throw alreadyLedError(lease.claim.node);
       }
     }
   } finally {
@@ -84,7 +84,7 @@ async function takeLease(lease: LeaderLease, { own, clock }: MoveLogOptions): Pr
     await sleep(clock, TICK_MS);
     await lease.look();
     // `freeForMs` grows with time, unless a live leader renews the lease.
-    if (lease.freeForMs < freeForMs + TICK_MS / 2) throw led(lease.claim.node);
+    if (lease.freeForMs < freeForMs + TICK_MS / 2) throw alreadyLedError(lease.claim.node);
     freeForMs = lease.freeForMs;
   }
 }
@@ -171,7 +171,7 @@ function otherDatabase({ name }: ShardStream): CronosError {
   );
 }
 
-function led(node: string): CronosError {
+function alreadyLedError(node: string): CronosError {
   return new CronosError(
     "UNAVAILABLE",
     `Node ${node} is already the leader, so the cluster cannot adopt the database in this ` +

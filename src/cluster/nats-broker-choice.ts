@@ -7,16 +7,16 @@ import { isStreamMissing } from "../log/jetstream/ensure-stream.ts";
 import { hostAndPort } from "../log/jetstream/nats-address.ts";
 import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../log/jetstream/stream-config.ts";
-import type { BrokerPlace } from "./broker-report.ts";
-import type { BrokerChoice } from "./leave-broker.ts";
+import type { BrokerOptions } from "./broker-report.ts";
+import type { BrokerSwitcher } from "./leave-broker.ts";
 import { hasQuorum } from "./stream-views.ts";
 
 /** `preference` must be the object with which the connection was created. */
-export function natsBrokerChoice(
+export function natsBrokerSwitcher(
   connection: NatsConnection,
-  place: BrokerPlace,
+  place: BrokerOptions,
   preference: ServerPreference,
-): BrokerChoice {
+): BrokerSwitcher {
   const { servers, shard, timeoutMs: timeout = REQUEST_MS } = place;
   const answersOver = async (over: NatsConnection): Promise<boolean> => {
     try {

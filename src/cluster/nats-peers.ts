@@ -16,9 +16,9 @@ import { CronosError } from "../base/errors.ts";
 import { prefixOf } from "../log/jetstream/cluster-name.ts";
 import type { InCluster } from "../log/jetstream/cluster-name.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { defaultDeadlines } from "./deadlines.ts";
-import { LongAnswers } from "./long-answers.ts";
-import type { AnswerPiece } from "./long-answers.ts";
+import { defaultClusterTimeouts } from "./deadlines.ts";
+import { ChunkedResponses } from "./long-answers.ts";
+import type { ResponseChunk } from "./long-answers.ts";
 import type { Peers } from "./peers.ts";
 
 /**
@@ -32,7 +32,7 @@ const ANSWER_TIMEOUTS = 5;
  */
 const nextHeader = "Cronosdb-Next";
 
-export interface PeerPlace extends InCluster {
+export interface NatsPeersOptions extends InCluster {
   /** The shard's name. Shard and node names consist of letters, digits, "-" and "_". */
   readonly shard: string;
   readonly node: string;
@@ -43,30 +43,30 @@ export interface PeerPlace extends InCluster {
  * Returns the subject for a shard's heartbeats, which is also the prefix of its nodes' other
  * subjects.
  */
-export function newsSubjectOf(place: PeerPlace): string {
+export function heartbeatSubjectOf(place: NatsPeersOptions): string {
   return `${prefixOf(place)}.nodes.${place.shard}`;
 }
 
-export interface ToldNews {
+export interface SentHeartbeat {
   readonly subject: string;
   readonly data: Uint8Array;
 }
 
 export class NatsPeers implements Peers {
-  lastNews: ToldNews | undefined;
+  lastNews: SentHeartbeat | undefined;
   readonly #connection: NatsConnection;
   readonly #subject: string;
   readonly #node: string;
   readonly #answerMsMax: number;
-  readonly #longAnswers = new LongAnswers(new RealClock());
+  readonly #longAnswers = new ChunkedResponses(new RealClock());
   readonly #subscriptions: Subscription[] = [];
 
   /** The caller keeps ownership of the connection and must close it. */
-  constructor(connection: NatsConnection, place: PeerPlace) {
+  constructor(connection: NatsConnection, place: NatsPeersOptions) {
     this.#connection = connection;
-    this.#subject = newsSubjectOf(place);
+    this.#subject = heartbeatSubjectOf(place);
     this.#node = place.node;
-    this.#answerMsMax = ANSWER_TIMEOUTS * (place.timeoutMs ?? defaultDeadlines.timeoutMs);
+    this.#answerMsMax = ANSWER_TIMEOUTS * (place.timeoutMs ?? defaultClusterTimeouts.timeoutMs);
   }
 
   tell(news: Uint8Array): void {
@@ -88,7 +88,7 @@ export class NatsPeers implements Peers {
       let piece = await this.#connection.request(subject, question, { timeout });
       const pieces = [piece.data];
       for (let next = nextOf(piece); next !== undefined; next = nextOf(piece)) {
-        piece = await this.#connection.request(subject, "", { timeout, ...naming(next) });
+        piece = await this.#connection.request(subject, "", { timeout, ...nextChunkHeaders(next) });
         pieces.push(piece.data);
       }
       return pieces.length === 1 ? asBuffer(piece.data) : Buffer.concat(pieces);
@@ -103,8 +103,8 @@ export class NatsPeers implements Peers {
 
   onQuestion(answer: (question: Buffer) => Promise<Uint8Array>): void {
     this.#subscribe(`${this.#subject}.${this.#node}`, (data, message) => {
-      const respond = (piece: AnswerPiece | undefined): void => {
-        if (piece !== undefined) message.respond(piece.data, naming(piece.next));
+      const respond = (piece: ResponseChunk | undefined): void => {
+        if (piece !== undefined) message.respond(piece.data, nextChunkHeaders(piece.next));
       };
       const next = nextOf(message);
       if (next !== undefined) respond(this.#longAnswers.next(next));
@@ -144,7 +144,7 @@ function nextOf(message: Msg): string | undefined {
   return message.headers?.get(nextHeader) || undefined;
 }
 
-function naming(next: string | undefined) {
+function nextChunkHeaders(next: string | undefined) {
   if (next === undefined) return {};
   const named = headers();
   named.set(nextHeader, next);

@@ -21,7 +21,7 @@ export interface NodeState {
    * The position at the last clean shutdown. It is absent while the node runs and after a crash,
    * when some rows may be only in the log.
    */
-  readonly stopped?: StoppedAt;
+  readonly stopped?: ShutdownPosition;
   /**
    * The newest record of each shard after the shards were aligned to a consistent cut. Only shard
    * 0's file has it. It is valid while the directory has exactly these shards at these records.
@@ -34,7 +34,7 @@ export interface NodeState {
   readonly isDetaching?: boolean;
 }
 
-export interface StoppedAt {
+export interface ShutdownPosition {
   /** The newest record in the rows. Its `chain` is 0 if the log was unreachable. */
   readonly position: LogPosition;
   /** The newest record in the log at shutdown, or undefined if the log was unreachable. */

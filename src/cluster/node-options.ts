@@ -6,15 +6,15 @@ import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
 import type { DiskSpace } from "../shard/disk-reserve.ts";
-import type { FollowedRows } from "../shard/following-shard.ts";
+import type { FollowerRows } from "../shard/following-shard.ts";
 import type { Replica } from "../shard/replica.ts";
-import type { LeadingParts } from "../shard/shard-options.ts";
+import type { LeaderParts } from "../shard/shard-options.ts";
 import type { BaseTree, ReadView } from "../store/base-tree.ts";
 import type { BrokerSpace } from "./broker-space.ts";
 import type { ClientAddresses, Role } from "./cluster-view.ts";
-import type { CopyPlaceFile } from "./copy-rows.ts";
-import type { Deadlines } from "./deadlines.ts";
-import type { StandIn } from "./lease-claim.ts";
+import type { CopyProgressFile } from "./copy-rows.ts";
+import type { ClusterTimeouts } from "./deadlines.ts";
+import type { BackgroundLeaseRenewer } from "./lease-claim.ts";
 import type { Peers } from "./peers.ts";
 import type { DurableRows } from "./replica-check.ts";
 import type { StateFile } from "./state-file.ts";
@@ -39,17 +39,17 @@ export interface ClusterNodeOptions {
   readonly log: ShardStream;
   /** The stream of the lease (leader-lease.ts). */
   readonly leases: ShardStream;
-  readonly standIn?: StandIn | undefined;
+  readonly standIn?: BackgroundLeaseRenewer | undefined;
   /** Whether most NATS servers are unreachable. */
   readonly brokers?: { readonly isInMinority: boolean };
   /** Reads the database id from the rows, so that lease claims can include it. */
   readonly databaseIdOf?: (rows: ReadView) => string | undefined;
   readonly peers: Peers;
   readonly brokerSpace?: BrokerSpace | undefined;
-  readonly deadlines?: Deadlines | undefined;
+  readonly deadlines?: ClusterTimeouts | undefined;
   /** The node's base tree. Closing the node does not close it. */
   readonly base: BaseTree;
-  readonly copyPlace: CopyPlaceFile;
+  readonly copyPlace: CopyProgressFile;
   /** The file that stores the index and checksum of the node's newest record (see history.ts). */
   readonly historyFile: StateFile<RecordMark>;
   /** Saves a copy of the base tree before it is replaced, and resolves with the copy's location. */
@@ -58,9 +58,9 @@ export interface ClusterNodeOptions {
   readonly disk?: DiskSpace | undefined;
   /** Where clients reach this node. */
   readonly addresses?: ClientAddresses;
-  readonly lead: (log: Log, parts: LeadingParts) => Promise<Leader>;
+  readonly lead: (log: Log, parts: LeaderParts) => Promise<Leader>;
   /** Starts a server on the follower's rows. Closing that server does not delay a takeover. */
-  readonly follow?: (rows: FollowedRows) => Promise<Leader>;
+  readonly follow?: (rows: FollowerRows) => Promise<Leader>;
   /** Receives the replica at a clean shutdown, so that it can be saved for the next start. */
   readonly onRowsLeft?: (replica: Replica, history: OwnHistory) => Promise<void>;
   readonly onRole?: (role: Role) => void;

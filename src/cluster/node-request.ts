@@ -40,7 +40,11 @@ const kindBytes = 4;
  * Sends a request and resolves with its result. Rethrows the other node's error, and throws
  * UNAVAILABLE if there is no valid response.
  */
-export async function askNode(peers: Peers, node: string, request: NodeRequest): Promise<string> {
+export async function sendNodeRequest(
+  peers: Peers,
+  node: string,
+  request: NodeRequest,
+): Promise<string> {
   const text = Buffer.from(JSON.stringify(request));
   const bytes = await peers.ask(node, Buffer.concat([Buffer.alloc(kindBytes), text]));
   const answer = answerOf(bytes);
@@ -53,8 +57,8 @@ export async function askNode(peers: Peers, node: string, request: NodeRequest):
  * Throws INVALID_ARGUMENT if another process already uses this node name. Call it before starting
  * the node.
  */
-export async function refuseDouble(peers: Peers, node: string): Promise<void> {
-  const answer = await askNode(peers, node, { kind: "present" }).catch(() => undefined);
+export async function rejectDuplicateNodeName(peers: Peers, node: string): Promise<void> {
+  const answer = await sendNodeRequest(peers, node, { kind: "present" }).catch(() => undefined);
   if (answer === undefined) return;
   throw new CronosError(
     "INVALID_ARGUMENT",
@@ -64,13 +68,13 @@ export async function refuseDouble(peers: Peers, node: string): Promise<void> {
 }
 
 /** Decodes a control request. Returns undefined if the message requests a page of rows. */
-export function requestOf(question: Buffer): NodeRequest | undefined {
+export function decodeNodeRequest(question: Buffer): NodeRequest | undefined {
   if (question.readUInt32LE(0) !== 0) return undefined;
   return JSON.parse(question.subarray(kindBytes).toString()) as NodeRequest;
 }
 
 /** Runs `answer` and encodes its result or its error as a response. */
-export async function answerRequest(answer: () => Promise<string>): Promise<Buffer> {
+export async function encodeNodeResponse(answer: () => Promise<string>): Promise<Buffer> {
   const given: Answer = await answer().then(
     (node) => ({ node }),
     (error: unknown) => {

@@ -11,9 +11,9 @@ import { assert } from "../base/assert.ts";
 import { Follower } from "../shard/follower.ts";
 import { openReplica } from "../shard/replica.ts";
 import type { Replica } from "../shard/replica.ts";
-import { checkedCopy } from "./checked-copy.ts";
+import { copyVerifiedRows } from "./checked-copy.ts";
 import type { CopySources } from "./checked-copy.ts";
-import { History } from "./history.ts";
+import { NodeHistory } from "./history.ts";
 import type { ClusterNodeOptions } from "./node-options.ts";
 
 /**
@@ -23,7 +23,7 @@ import type { ClusterNodeOptions } from "./node-options.ts";
 const PERSIST_MS = 3_000;
 
 export class NodeRows {
-  readonly history: History;
+  readonly history: NodeHistory;
   readonly #options: ClusterNodeOptions;
   replica: Replica;
   /** Whether the rows matched the history of the log stream at the last check. */
@@ -33,7 +33,7 @@ export class NodeRows {
   #persisted = { index: 0, at: 0 };
   #isPersisting = false;
 
-  private constructor(options: ClusterNodeOptions, history: History, mustCopy: boolean) {
+  private constructor(options: ClusterNodeOptions, history: NodeHistory, mustCopy: boolean) {
     this.#options = options;
     this.history = history;
     this.#mustCopy = mustCopy;
@@ -42,7 +42,7 @@ export class NodeRows {
   }
 
   static async open(options: ClusterNodeOptions): Promise<NodeRows> {
-    const history = await History.open(options.historyFile, options.log.name);
+    const history = await NodeHistory.open(options.historyFile, options.log.name);
     return new NodeRows(options, history, (await options.copyPlace.read()) !== undefined);
   }
 
@@ -76,7 +76,7 @@ export class NodeRows {
     assert(this.#mustCopy, "Only discarded rows may be overwritten by a copy");
     assert(!this.isChecked, "Rows must not be served while they are copied");
     const { base, memtableBytesMax } = this.#options;
-    const place = await checkedCopy(this.#options, this.history, sources);
+    const place = await copyVerifiedRows(this.#options, this.history, sources);
     this.replica = openReplica(base, memtableBytesMax);
     this.#wholeFrom = place.wholeFrom;
     this.#mustCopy = false;

@@ -38,7 +38,7 @@ export interface Frame {
 }
 
 /** The addresses of the client connection that a stream forwards. */
-export interface ConnectionEnds {
+export interface ConnectionEndpoints {
   readonly remoteAddress?: string | undefined;
   readonly remotePort?: number | undefined;
   readonly localAddress?: string | undefined;
@@ -57,7 +57,7 @@ export interface SuspendedClient {
 }
 
 /** Copies the addresses and the client state from a socket, so that they can be sent as JSON. */
-export function plainEnds(ends: ConnectionEnds): ConnectionEnds {
+export function serializableEndpoints(ends: ConnectionEndpoints): ConnectionEndpoints {
   const { remoteAddress, remotePort, localAddress, localPort, clientState } = ends;
   return { remoteAddress, remotePort, localAddress, localPort, clientState };
 }
@@ -65,14 +65,14 @@ export function plainEnds(ends: ConnectionEnds): ConnectionEnds {
 export interface NodeStreamOptions {
   /** The node at the other end. */
   readonly node: string;
-  readonly ends: ConnectionEnds;
+  readonly ends: ConnectionEndpoints;
   /** Whether this node opened the stream. */
   readonly isOurs: boolean;
   readonly send: (frame: Frame) => void;
   readonly onClose: () => void;
 }
 
-export class NodeStream extends Duplex implements ConnectionEnds {
+export class NodeStream extends Duplex implements ConnectionEndpoints {
   readonly node: string;
   readonly isOurs: boolean;
   readonly remoteAddress: string | undefined;
@@ -92,17 +92,17 @@ export class NodeStream extends Duplex implements ConnectionEnds {
   /** The counts of sent and received frames. They detect a lost frame, which breaks the stream. */
   #sent = 0;
   #received = 0;
-  #room = WINDOW_BYTES;
+  #creditBytes = WINDOW_BYTES;
   /** The number of received bytes for which no credit was sent yet. */
   #unreported = 0;
   #isReading = false;
   #sendRest: (() => void) | undefined;
-  #tellTaken: (isTaken: boolean) => void = () => {};
+  #resolveAccepted: (isTaken: boolean) => void = () => {};
   /**
    * Resolves with true when a server accepts the stream, or with false if the stream breaks first.
    */
   readonly isTaken = new Promise<boolean>((resolve) => {
-    this.#tellTaken = resolve;
+    this.#resolveAccepted = resolve;
   });
   #source: Readable | undefined;
   #isReset = false;
@@ -128,7 +128,7 @@ export class NodeStream extends Duplex implements ConnectionEnds {
   receive({ kind, place, payload }: Frame & { readonly payload: Buffer }): void {
     if (this.destroyed) return;
     if (kind !== "reset" && place !== this.#received) {
-      this.destroy(lost(this.node));
+      this.destroy(connectionLostError(this.node));
       return;
     }
     if (isCounted(kind)) this.#received++;
@@ -152,11 +152,11 @@ export class NodeStream extends Duplex implements ConnectionEnds {
         this.finish();
         break;
       case "credit":
-        this.#room += payload.readUInt32LE();
+        this.#creditBytes += payload.readUInt32LE();
         this.#sendRest?.();
         break;
       case "taken":
-        this.#tellTaken(true);
+        this.#resolveAccepted(true);
         break;
       case "alive":
         break;
@@ -166,7 +166,10 @@ export class NodeStream extends Duplex implements ConnectionEnds {
         // If the server has ended the stream gracefully, its last replies must still be read.
         if (this.isOurs && this.#hasEnded && !this.readableEnded) {
           this.once("end", () => this.destroy());
-        } else this.destroy(this.#hasEnded && this.writableFinished ? undefined : lost(this.node));
+        } else
+          this.destroy(
+            this.#hasEnded && this.writableFinished ? undefined : connectionLostError(this.node),
+          );
     }
   }
 
@@ -255,7 +258,7 @@ export class NodeStream extends Duplex implements ConnectionEnds {
     const isOver = this.#hasEnded && this.writableFinished;
     if (!this.#isReset && !isOver) this.#send("reset", nothing);
     this.#sendRest = undefined;
-    this.#tellTaken(false);
+    this.#resolveAccepted(false);
     this.#options.onClose();
     done(error);
   }
@@ -268,9 +271,9 @@ export class NodeStream extends Duplex implements ConnectionEnds {
   #write(bytes: Buffer, done: (error?: Error) => void): void {
     let at = 0;
     this.#sendRest = () => {
-      while (at < bytes.length && this.#room > 0) {
-        const end = Math.min(bytes.length, at + Math.min(this.#room, FRAME_BYTES));
-        this.#room -= end - at;
+      while (at < bytes.length && this.#creditBytes > 0) {
+        const end = Math.min(bytes.length, at + Math.min(this.#creditBytes, FRAME_BYTES));
+        this.#creditBytes -= end - at;
         this.#send("data", bytes.subarray(at, end));
         at = end;
       }
@@ -317,7 +320,7 @@ function u32(value: number): Buffer {
   return bytes;
 }
 
-function lost(node: string): CronosError {
+function connectionLostError(node: string): CronosError {
   return new CronosError("UNAVAILABLE", `Connection to node ${node} was lost`, {
     details: { node },
   });

@@ -22,14 +22,14 @@
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
-import { frameKinds, NodeStream, plainEnds } from "./node-stream.ts";
-import type { ConnectionEnds, Frame, NodeStreamOptions } from "./node-stream.ts";
+import { frameKinds, NodeStream, serializableEndpoints } from "./node-stream.ts";
+import type { ConnectionEndpoints, Frame, NodeStreamOptions } from "./node-stream.ts";
 import type { Peers } from "./peers.ts";
 
 const ID_BYTES = 12;
 const ID_AT = 2;
-const PLACE_AT = ID_AT + ID_BYTES;
-const HEADER_BYTES = PLACE_AT + 4;
+const SEQUENCE_AT = ID_AT + ID_BYTES;
+const HEADER_BYTES = SEQUENCE_AT + 4;
 const ALIVE_MS = 4_000;
 /** A stream is closed if its other end has sent nothing for this long. */
 const SILENT_MS = 3 * ALIVE_MS;
@@ -40,7 +40,7 @@ const FINISH_MS = 5_000;
 export interface StreamRequest {
   /** The name of the port on the other node, such as "http". */
   readonly port: string;
-  readonly ends: ConnectionEnds;
+  readonly ends: ConnectionEndpoints;
 }
 
 export interface NodeStreamsOptions {
@@ -54,19 +54,19 @@ export interface NodeStreamsOptions {
 
 type StreamFacts = Pick<NodeStreamOptions, "node" | "ends" | "isOurs">;
 
-interface Open {
+interface OpenStream {
   readonly stream: NodeStream;
   heardAt: number;
 }
 
 export class NodeStreams {
   readonly #options: NodeStreamsOptions;
-  readonly #open = new Map<string, Open>();
+  readonly #open = new Map<string, OpenStream>();
   #timer: Timer | undefined;
 
   constructor(options: NodeStreamsOptions) {
     this.#options = options;
-    options.peers.onMessage((message) => this.#take(message));
+    options.peers.onMessage((message) => this.#receive(message));
   }
 
   get size(): number {
@@ -80,7 +80,11 @@ export class NodeStreams {
   open(node: string, { port, ends }: StreamRequest): NodeStream {
     const id = Buffer.from(this.#options.random.bytes(ID_BYTES)).toString("latin1");
     const stream = this.#add(id, { node, ends, isOurs: true });
-    const payload = JSON.stringify({ node: this.#options.node, port, ends: plainEnds(ends) });
+    const payload = JSON.stringify({
+      node: this.#options.node,
+      port,
+      ends: serializableEndpoints(ends),
+    });
     this.#send(node, keyOf(false, id), { kind: "open", place: 0, payload: Buffer.from(payload) });
     return stream;
   }
@@ -123,19 +127,19 @@ export class NodeStreams {
     // Errors need no handling here, because a "close" event always follows.
     stream.on("error", () => {});
     this.#open.set(key, { stream, heardAt: this.#options.clock.monotonic() });
-    this.#timer ??= this.#options.clock.after(ALIVE_MS, () => this.#look());
+    this.#timer ??= this.#options.clock.after(ALIVE_MS, () => this.#checkLiveness());
     return stream;
   }
 
-  #take(message: Buffer): void {
+  #receive(message: Buffer): void {
     const kind = frameKinds[message[0] ?? frameKinds.length];
     if (kind === undefined || message.length < HEADER_BYTES) return;
-    const key = message.toString("latin1", 1, PLACE_AT);
+    const key = message.toString("latin1", 1, SEQUENCE_AT);
     const payload = message.subarray(HEADER_BYTES);
     const known = this.#open.get(key);
     if (known !== undefined) {
       known.heardAt = this.#options.clock.monotonic();
-      known.stream.receive({ kind, place: message.readUInt32LE(PLACE_AT), payload });
+      known.stream.receive({ kind, place: message.readUInt32LE(SEQUENCE_AT), payload });
     } else if (kind === "open") {
       this.#opened(key.slice(1), payload);
     }
@@ -148,7 +152,7 @@ export class NodeStreams {
     if (!this.#options.onStream(request.port, stream)) stream.destroy();
   }
 
-  #look(): void {
+  #checkLiveness(): void {
     this.#timer = undefined;
     const since = this.#options.clock.monotonic() - SILENT_MS;
     for (const { stream, heardAt } of this.#open.values()) {
@@ -156,7 +160,7 @@ export class NodeStreams {
       else stream.tellAlive();
     }
     if (this.#open.size === 0) return;
-    this.#timer = this.#options.clock.after(ALIVE_MS, () => this.#look());
+    this.#timer = this.#options.clock.after(ALIVE_MS, () => this.#checkLiveness());
   }
 
   #send(node: string, key: string, { kind, place, payload }: Frame): void {
@@ -164,7 +168,7 @@ export class NodeStreams {
     const message = Buffer.allocUnsafe(HEADER_BYTES + payload.length);
     message[0] = frameKinds.indexOf(kind);
     message.write(key, 1, "latin1");
-    message.writeUInt32LE(place, PLACE_AT);
+    message.writeUInt32LE(place, SEQUENCE_AT);
     message.set(payload, HEADER_BYTES);
     this.#options.peers.send(node, message);
   }

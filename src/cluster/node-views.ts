@@ -1,11 +1,11 @@
 /** Builds the status of all nodes from this node's state and the other nodes' heartbeats. */
 import type { NodeView } from "./cluster-view.ts";
-import type { Members } from "./members.ts";
+import type { ClusterMembers } from "./members.ts";
 
 /** Returns the nodes sorted by name. `leader` is the known holder of the lease. */
 export function nodeViews(
   own: NodeView,
-  members: Pick<Members, "all" | "newestIndex">,
+  members: Pick<ClusterMembers, "all" | "newestIndex">,
   leader: string | undefined,
 ): readonly NodeView[] {
   const newest = Math.max(own.role === "diverged" ? 0 : own.index, members.newestIndex);

@@ -4,7 +4,7 @@ import type { StreamAPI } from "@nats-io/jetstream";
 import { CronosError } from "../base/errors.ts";
 import { connectNats } from "../log/jetstream/connect-nats.ts";
 import { streamNameOf } from "../log/jetstream/stream-config.ts";
-import type { NodePlace } from "./connect-node.ts";
+import type { NodeConnectionOptions } from "./connect-node.ts";
 import { SHARDS_MAX } from "./slot-map.ts";
 
 /** The request timeout, which allows for deleting the files of a long log. */
@@ -14,7 +14,10 @@ const REQUEST_MS = 30_000;
  * Removes the streams of all shards that have ever had a message, and returns their names. With
  * `isDryRun` it only lists them. Throws UNAVAILABLE if a request fails.
  */
-export async function removeStreams(place: NodePlace, isDryRun: boolean): Promise<string[]> {
+export async function removeStreams(
+  place: NodeConnectionOptions,
+  isDryRun: boolean,
+): Promise<string[]> {
   const connection = await connectNats(place.servers, place);
   try {
     // `checkAPI` would require a permission that nodes do not otherwise need.

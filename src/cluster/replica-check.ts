@@ -13,8 +13,8 @@ import type { Clock } from "../ports/clock.ts";
 import { sleep, within } from "../ports/sleep.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import { ApplyGate } from "./apply-gate.ts";
-import type { Members } from "./members.ts";
-import { askNode } from "./node-request.ts";
+import type { ClusterMembers } from "./members.ts";
+import { sendNodeRequest } from "./node-request.ts";
 import type { NodeRequest } from "./node-request.ts";
 import type { Peers } from "./peers.ts";
 import { hashRange } from "./range-hash.ts";
@@ -24,7 +24,7 @@ import { hashRange } from "./range-hash.ts";
  * hour.
  */
 const RANGE_EVERY_MS = 5_000;
-const LOOK_MS = 2;
+const POLL_MS = 2;
 
 /** A node's durable rows. The view is valid only in the current tick of the event loop. */
 export interface DurableRows {
@@ -45,7 +45,7 @@ export interface ReplicaCheckParts {
   readonly name: string;
   readonly clock: Clock;
   readonly peers: Peers;
-  readonly members: Pick<Members, "live">;
+  readonly members: Pick<ClusterMembers, "live">;
   readonly timeoutMs: number;
   /** Returns the leader's rows, or undefined if this node is not the leader. */
   readonly rows: () => DurableRows | undefined;
@@ -95,7 +95,7 @@ export class ReplicaCheck {
       this.#rangeAt = clock.monotonic() + RANGE_EVERY_MS;
     } else if (clock.monotonic() >= this.#rangeAt) {
       this.#rangeAt = clock.monotonic() + RANGE_EVERY_MS;
-      void this.#goOn();
+      void this.#advancePass();
     }
   }
 
@@ -106,8 +106,8 @@ export class ReplicaCheck {
     const { name, peers } = this.#parts;
     const leader = this.#parts.leader();
     if (leader === undefined) throw new CronosError("UNAVAILABLE", "There is currently no leader");
-    if (leader === name) return this.#inTurn(start);
-    const answer = answerIn(await askNode(peers, leader, { kind: "compare", start }));
+    if (leader === name) return this.#queueComparison(start);
+    const answer = answerIn(await sendNodeRequest(peers, leader, { kind: "compare", start }));
     if (answer !== undefined) return JSON.parse(answer) as RangeComparison;
     throw new CronosError("UNAVAILABLE", `Node ${leader} runs a version that cannot compare rows`);
   }
@@ -116,7 +116,7 @@ export class ReplicaCheck {
   answer(request: NodeRequest): Promise<string> | undefined {
     if (request.kind === "hold") return marked(async () => this.#hold());
     if (request.kind === "compare") {
-      return marked(async () => JSON.stringify(await this.#inTurn(request.start)));
+      return marked(async () => JSON.stringify(await this.#queueComparison(request.start)));
     }
     if (request.kind !== "hash") return undefined;
     const hash = (): string => {
@@ -133,17 +133,17 @@ export class ReplicaCheck {
     throw new CronosError("UNAVAILABLE", "This node is not a follower");
   }
 
-  #inTurn(start: Key): Promise<RangeComparison> {
+  #queueComparison(start: Key): Promise<RangeComparison> {
     // Comparisons are serialized, because a follower can be paused for only one range at a time.
     const comparing = this.#last.then(() => this.#compare(start));
     this.#last = comparing.catch(() => undefined);
     return comparing;
   }
 
-  async #goOn(): Promise<void> {
+  async #advancePass(): Promise<void> {
     const pass = this.#pass;
     try {
-      const found = await this.#inTurn(pass.next);
+      const found = await this.#queueComparison(pass.next);
       if (pass !== this.#pass) return;
       const equal = (pass.equal ?? found.equal).filter((node) => found.equal.includes(node));
       this.#pass = found.next === undefined ? { next: "" } : { next: found.next, equal };
@@ -163,7 +163,7 @@ export class ReplicaCheck {
     const wanted = Math.max(0, ...Array.from(held.values(), Number));
     const until = clock.monotonic() + timeoutMs;
     // A follower may apply a record before the leader receives its acknowledgement.
-    while (this.#rows().index < wanted && clock.monotonic() < until) await sleep(clock, LOOK_MS);
+    while (this.#rows().index < wanted && clock.monotonic() < until) await sleep(clock, POLL_MS);
     const { index, view } = this.#rows();
     const asking = this.#askAll([...held.keys()], { kind: "hash", index, start });
     const { hash, rows, next } = hashRange(view, start);
@@ -185,7 +185,7 @@ export class ReplicaCheck {
   async #askAll(nodes: readonly string[], request: NodeRequest): Promise<Map<string, string>> {
     const { clock, peers, timeoutMs } = this.#parts;
     const asked = nodes.map(async (node) => {
-      const asking = within(clock, timeoutMs, askNode(peers, node, request));
+      const asking = within(clock, timeoutMs, sendNodeRequest(peers, node, request));
       const answer = answerIn(await asking.catch(() => undefined));
       return answer === undefined ? [] : [[node, answer] as const];
     });

@@ -7,14 +7,14 @@
  * added at once, and other moves run one at a time. Every automatic move either reduces the number
  * of replicas that share a zone or improves the balance between nodes, so the moves terminate.
  */
-import type { Holders } from "./assignment.ts";
-import { leaderAmong } from "./roster.ts";
+import type { ShardHolders } from "./assignment.ts";
+import { findShardLeader } from "./roster.ts";
 import type { ShardReplica } from "./roster.ts";
-import { firstShards, META } from "./slot-map.ts";
+import { shardNumbers, META_SHARD } from "./slot-map.ts";
 
-export interface ReplicaWishes {
+export interface ReplicaPlacementGoals {
   readonly replicas: number;
-  readonly holders: Holders;
+  readonly holders: ShardHolders;
   /** The number of shards. Only the first `stored` of them may have data. */
   readonly count: number;
   readonly stored: number;
@@ -29,28 +29,31 @@ export interface ReplicaWishes {
 /**
  * Returns the holders after the next step. They equal `wishes.holders` if nothing can be done now.
  */
-export function nextHolders(running: readonly ShardReplica[], wishes: ReplicaWishes): Holders {
+export function planNextHolders(
+  running: readonly ShardReplica[],
+  wishes: ReplicaPlacementGoals,
+): ShardHolders {
   return new Step(running, wishes).run();
 }
 
 class Step {
   readonly #running: readonly ShardReplica[];
-  readonly #wishes: ReplicaWishes;
+  readonly #wishes: ReplicaPlacementGoals;
   /** The process of the meta shard on each running node. */
   readonly #nodes: ReadonlyMap<string, ShardReplica>;
   readonly #holders: string[][];
   readonly #loads = new Map<string, number>();
 
-  constructor(running: readonly ShardReplica[], wishes: ReplicaWishes) {
+  constructor(running: readonly ShardReplica[], wishes: ReplicaPlacementGoals) {
     this.#running = running;
     this.#wishes = wishes;
-    this.#nodes = new Map(this.#replicasOf(META).map((each) => [each.node, each]));
-    this.#holders = firstShards(wishes.count).map(() => []);
+    this.#nodes = new Map(this.#replicasOf(META_SHARD).map((each) => [each.node, each]));
+    this.#holders = shardNumbers(wishes.count).map(() => []);
   }
 
-  run(): Holders {
+  run(): ShardHolders {
     const { count, holders, replicas } = this.#wishes;
-    const shards = firstShards(count).slice(1);
+    const shards = shardNumbers(count).slice(1);
     for (const shard of shards) {
       const known = holders[shard] ?? [];
       const nodes = known.length > 0 ? known : this.#replicasOf(shard).map(({ node }) => node);
@@ -79,7 +82,7 @@ class Step {
 
   /** An empty replica must not stand in for a shard whose data is only on nodes that are down. */
   #canBeCopied(shard: number): boolean {
-    return shard >= this.#wishes.stored || leaderAmong(this.#running, shard) !== undefined;
+    return shard >= this.#wishes.stored || findShardLeader(this.#running, shard) !== undefined;
   }
 
   #shrink(shard: number): void {

@@ -17,7 +17,7 @@ import type { ErrorCode } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
 import { holdersOf, isHolder } from "./assignment.ts";
-import type { Assignment } from "./assignment.ts";
+import type { ReplicaAssignment } from "./assignment.ts";
 import type { ClusterNode } from "./cluster-node.ts";
 import { lacksRows } from "./cluster-view.ts";
 import type { ClusterView } from "./cluster-view.ts";
@@ -27,14 +27,14 @@ import type { AppliedRange, HeldLog, StorePieces } from "./log-holds.ts";
 import type { Peers } from "./peers.ts";
 import type { RangeComparison, ReplicaCheck } from "./replica-check.ts";
 import { ReplicaProgress } from "./replica-progress.ts";
-import { leaderAmong, peerName, Roster } from "./roster.ts";
+import { findShardLeader, peerName, ReplicaRoster } from "./roster.ts";
 import type { ShardReplica } from "./roster.ts";
-import { META } from "./slot-map.ts";
+import { META_SHARD } from "./slot-map.ts";
 
-const HOLD_AGAIN_MS = 5_000;
+const HOLD_RENEWAL_MS = 5_000;
 const HOLD_MS = 30_000;
 
-type Question =
+type ReplicaRequest =
   | { readonly kind: "transfer"; readonly to: string }
   | { readonly kind: "hold"; readonly id: string; readonly after?: number | undefined }
   | { readonly kind: "compare"; readonly start: string }
@@ -51,7 +51,7 @@ interface Hold {
   piecesRead: number;
 }
 
-interface Answer {
+interface ReplicaResponse {
   readonly path?: string;
   readonly bytes?: Uint8Array;
   readonly applied?: AppliedRange;
@@ -83,7 +83,7 @@ export interface ReplicaParts {
 }
 
 export class ReplicaProcess {
-  readonly roster: Roster;
+  readonly roster: ReplicaRoster;
   readonly network: LeaderNetwork;
   readonly #parts: ReplicaParts;
   readonly #holds = new Map<string, Hold>();
@@ -94,18 +94,20 @@ export class ReplicaProcess {
 
   constructor(parts: ReplicaParts) {
     const { node, peers, clock } = parts;
-    const own = (): ShardReplica => this.#own();
+    const own = (): ShardReplica => this.#localState();
     this.#parts = parts;
     this.#progress = new ReplicaProgress(clock, () => node.index);
-    this.roster = new Roster(peers, clock, own);
-    this.roster.onNews((replica) => this.#hear(replica));
+    this.roster = new ReplicaRoster(peers, clock, own);
+    this.roster.onNews((replica) => this.#onHeartbeat(replica));
     const holdsLease = (): boolean => node.holdsLease;
     this.network = new LeaderNetwork({ ...parts, roster: this.roster, own, holdsLease });
     peers.onQuestion(async (question) => {
-      const { bytes, ...answer } = await this.#answer(question).catch((error: unknown): Answer => {
-        const { code, message } = toCronosError(error);
-        return { error: { code, message } };
-      });
+      const { bytes, ...answer } = await this.#answer(question).catch(
+        (error: unknown): ReplicaResponse => {
+          const { code, message } = toCronosError(error);
+          return { error: { code, message } };
+        },
+      );
       const text = JSON.stringify(answer);
       return bytes ? Buffer.concat([Buffer.from(`${text}\n`), bytes]) : Buffer.from(text);
     });
@@ -119,22 +121,22 @@ export class ReplicaProcess {
 
   /** The meta shard's cluster view, reconstructed from the roster for processes of other shards. */
   get metaView(): ClusterView {
-    const replicas = this.roster.replicas.filter(({ shard }) => shard === META);
+    const replicas = this.roster.replicas.filter(({ shard }) => shard === META_SHARD);
     const nodes = replicas.map(({ node: name, role, index, mongo, isFull = false }) => {
       const addresses = mongo === undefined ? {} : { mongo };
       return { name, role, index, addresses, isFull, recordsBehind: 0, lagMs: 0 };
     });
-    const { node: leader, epoch = 0 } = leaderAmong(replicas, META) ?? {};
+    const { node: leader, epoch = 0 } = findShardLeader(replicas, META_SHARD) ?? {};
     return { node: this.#parts.name, leader, epoch, leaseAgeMs: 0, nodes };
   }
 
   /** The replica assignment, or undefined until a leader of the meta shard has announced it. */
-  get assignment(): Assignment | undefined {
+  get assignment(): ReplicaAssignment | undefined {
     return this.#announced.assignment;
   }
 
   /** Announces the assignment of the durable plan. Only the leader of the meta shard calls this. */
-  announce({ replicas, holders }: Assignment): void {
+  announce({ replicas, holders }: ReplicaAssignment): void {
     const { epoch, index, holdsLease } = this.#parts.node;
     if (holdsLease) this.#announced = { epoch, index, assignment: { replicas, holders } };
   }
@@ -160,7 +162,7 @@ export class ReplicaProcess {
     const source =
       holders.find(({ node }) => node === name) ??
       holders.find(({ role, isCurrent }) => role === "following" && isCurrent === true) ??
-      leaderAmong(all, shard) ??
+      findShardLeader(all, shard) ??
       all[0];
     if (source !== undefined) return source.node;
     // The shard's local process may have just started, and not be on the roster yet.
@@ -181,10 +183,10 @@ export class ReplicaProcess {
     const id = Buffer.from(random.bytes(9)).toString("base64");
     const ask = (kind: "hold" | "release") => this.#ask({ shard, node }, { kind, id, after });
     const { held = { wholeFrom: 0, newest: 0 } } = await ask("hold");
-    let timer = clock.after(HOLD_AGAIN_MS, function again() {
+    let timer = clock.after(HOLD_RENEWAL_MS, function again() {
       // Ignore a failed renewal. If the log is trimmed as a result, the backup reports that.
       ask("hold").catch(() => {});
-      timer = clock.after(HOLD_AGAIN_MS, again);
+      timer = clock.after(HOLD_RENEWAL_MS, again);
     });
     const release = (): void => {
       timer.cancel();
@@ -215,7 +217,7 @@ export class ReplicaProcess {
     this.#parts.peers.close();
   }
 
-  #own(): ShardReplica {
+  #localState(): ShardReplica {
     const { shard, name, node, zone, mongo } = this.#parts;
     const {
       epoch,
@@ -223,7 +225,7 @@ export class ReplicaProcess {
       check: { differing },
     } = node;
     const role = this.#isStopping && node.role !== "leading" ? "stopped" : node.role;
-    const announces = shard === META && role === "leading" && this.#announced.epoch === epoch;
+    const announces = shard === META_SHARD && role === "leading" && this.#announced.epoch === epoch;
     const replica = { shard, node: name, role, epoch, index, zone, isCurrent: this.#isCurrent };
     return {
       ...replica,
@@ -246,7 +248,7 @@ export class ReplicaProcess {
     return node.role === "leading" || (node.storage.isWhole && this.#progress.keepsUp);
   }
 
-  #hear(other: ShardReplica): void {
+  #onHeartbeat(other: ShardReplica): void {
     const { shard, node, onSurplus } = this.#parts;
     const leads = other.shard === shard && other.role === "leading" && other.epoch >= node.epoch;
     if (leads) this.#progress.leaderIsAt(other.index);
@@ -289,7 +291,7 @@ export class ReplicaProcess {
     }
   }
 
-  async #readStore(id: string, piece: number): Promise<Answer> {
+  async #readStore(id: string, piece: number): Promise<ReplicaResponse> {
     const { shard, name, readStore } = this.#parts;
     const hold = this.#holds.get(id);
     // Check the piece number, because after a restart or an expired hold the files would start
@@ -302,20 +304,22 @@ export class ReplicaProcess {
     throw new CronosError("UNAVAILABLE", `Node ${name} was interrupted in sending shard ${shard}`);
   }
 
-  async #ask(whom: Peer, question: Question): Promise<Answer> {
+  async #ask(whom: Peer, question: ReplicaRequest): Promise<ReplicaResponse> {
     const bytes = await this.#parts.peers.ask(
       peerName(whom),
       Buffer.from(JSON.stringify(question)),
     );
     const end = bytes.indexOf("\n");
-    const answer = JSON.parse(bytes.toString("utf8", 0, end < 0 ? undefined : end)) as Answer;
+    const answer = JSON.parse(
+      bytes.toString("utf8", 0, end < 0 ? undefined : end),
+    ) as ReplicaResponse;
     if (answer.error !== undefined) throw new CronosError(answer.error.code, answer.error.message);
     return end < 0 ? answer : { ...answer, bytes: bytes.subarray(end + 1) };
   }
 
-  async #answer(bytes: Buffer): Promise<Answer> {
+  async #answer(bytes: Buffer): Promise<ReplicaResponse> {
     const { node, clock } = this.#parts;
-    const question = JSON.parse(bytes.toString()) as Question;
+    const question = JSON.parse(bytes.toString()) as ReplicaRequest;
     if (question.kind === "transfer") await node.transfer(question.to, false);
     if (question.kind === "compare") return { compared: await node.check.compare(question.start) };
     if (question.kind === "read") return this.#readStore(question.id, question.piece);

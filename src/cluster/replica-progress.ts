@@ -22,12 +22,12 @@ export class ReplicaProgress {
   }
 
   get keepsUp(): boolean {
-    this.#look();
+    this.#update();
     return this.#clock.monotonic() - this.#reachedAt < LAG_MS_MAX;
   }
 
   leaderIsAt(index: number): void {
-    this.#look();
+    this.#update();
     // A lower index replaces the target, because the log has then lost records and may never reach
     // it.
     if (index < (this.#target?.index ?? Infinity)) {
@@ -35,7 +35,7 @@ export class ReplicaProgress {
     }
   }
 
-  #look(): void {
+  #update(): void {
     if (this.#target === undefined || this.#index() < this.#target.index) return;
     this.#reachedAt = this.#target.at;
     this.#target = undefined;

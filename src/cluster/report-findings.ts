@@ -7,8 +7,8 @@ import type { Clock, Timer } from "../ports/clock.ts";
 import type { BrokerFinding } from "./broker-findings.ts";
 import type { BrokerReport } from "./broker-report.ts";
 
-const LOOK_MS = 60_000;
-const passingKinds = new Set<BrokerFinding["kind"]>([
+const CHECK_INTERVAL_MS = 60_000;
+const transientKinds = new Set<BrokerFinding["kind"]>([
   "late copies",
   "no leader",
   "server cut off",
@@ -34,7 +34,7 @@ export class FindingsReporter {
     this.#clock = options.clock;
     this.#report = options.report;
     this.#warn = options.warn;
-    void this.#look();
+    void this.#check();
   }
 
   close(): void {
@@ -42,15 +42,15 @@ export class FindingsReporter {
     this.#timer?.cancel();
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     // Ignore failures, because the node logs unreachable servers elsewhere.
     const report = await this.#report().catch(() => undefined);
     if (this.#isClosed) return;
-    this.#timer = this.#clock.after(LOOK_MS, () => void this.#look());
+    this.#timer = this.#clock.after(CHECK_INTERVAL_MS, () => void this.#check());
     if (report === undefined) return;
     const texts = new Set(report.findings.map(({ text }) => text));
     for (const { kind, text } of report.findings) {
-      const isSure = !passingKinds.has(kind) || this.#before.has(text);
+      const isSure = !transientKinds.has(kind) || this.#before.has(text);
       if (!isSure || this.#reported.has(text)) continue;
       this.#reported.add(text);
       this.#warn(text);

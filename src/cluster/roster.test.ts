@@ -3,21 +3,21 @@ import { test } from "node:test";
 import { SimulatedNetwork } from "../../test/support/simulated-peers.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { leaderAmong, missingShard, Roster } from "./roster.ts";
+import { findShardLeader, missingShard, ReplicaRoster } from "./roster.ts";
 
-test("Roster tracks running processes, picks the newest leader, and ignores old heartbeats", async () => {
+test("ReplicaRoster tracks running processes, picks the newest leader, and ignores old heartbeats", async () => {
   const clock = new SimulatedClock();
   const network = new SimulatedNetwork(new SeededRandom(1));
-  const join = (node: string, epoch: number): Roster => {
+  const join = (node: string, epoch: number): ReplicaRoster => {
     const own = { shard: 1, node, role: "leading", epoch, index: 0 } as const;
-    return new Roster(network.connect(node, clock), clock, () => own);
+    return new ReplicaRoster(network.connect(node, clock), clock, () => own);
   };
   const old = join("a", 1);
   const next = join("b", 2);
   for (const news of ["{", "null", '{"shard":1}'])
     network.connect("c", clock).tell(Buffer.from(news));
   await clock.advance(500);
-  assert.deepEqual([old.replicas.length, leaderAmong(old.replicas, 1)?.node], [2, "b"]);
+  assert.deepEqual([old.replicas.length, findShardLeader(old.replicas, 1)?.node], [2, "b"]);
   next.close();
   await clock.advance(4_000);
   assert.deepEqual([old.replicas.length, old.epochOf(1), old.epochOf(0)], [1, 2, 0]);

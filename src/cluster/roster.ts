@@ -5,12 +5,12 @@
  */
 import type { Clock, Timer } from "../ports/clock.ts";
 import { isHolder } from "./assignment.ts";
-import type { Assignment } from "./assignment.ts";
+import type { ReplicaAssignment } from "./assignment.ts";
 import { lacksRows } from "./cluster-view.ts";
 import type { Role } from "./cluster-view.ts";
 import type { Peers } from "./peers.ts";
 
-const TELL_MS = 400;
+const HEARTBEAT_MS = 400;
 /** A process counts as down when it has sent no heartbeat for this long. */
 const LIVE_MS = 3_500;
 
@@ -35,7 +35,7 @@ export interface ShardReplica {
   /** The address of the node's MongoDB port. Only replicas of the meta shard send it. */
   readonly mongo?: string | undefined;
   /** The replica assignment. Only the leader of the meta shard sends it. */
-  readonly assignment?: Assignment | undefined;
+  readonly assignment?: ReplicaAssignment | undefined;
 }
 
 /** Returns the name under which a replica's process receives messages. */
@@ -43,7 +43,7 @@ export function peerName({ shard, node }: Pick<ShardReplica, "shard" | "node">):
   return `${shard}-${node}`;
 }
 
-export class Roster {
+export class ReplicaRoster {
   readonly #listeners: ((replica: ShardReplica) => void)[] = [];
   readonly #peers: Peers;
   readonly #clock: Clock;
@@ -55,7 +55,7 @@ export class Roster {
     this.#peers = peers;
     this.#clock = clock;
     this.#own = own;
-    peers.onNews((news) => this.#hear(news));
+    peers.onNews((news) => this.#receive(news));
     this.tell();
   }
 
@@ -84,14 +84,14 @@ export class Roster {
   tell(): void {
     this.#timer?.cancel();
     this.#peers.tell(Buffer.from(JSON.stringify(this.#own())));
-    this.#timer = this.#clock.after(TELL_MS, () => this.tell());
+    this.#timer = this.#clock.after(HEARTBEAT_MS, () => this.tell());
   }
 
   close(): void {
     this.#timer?.cancel();
   }
 
-  #hear(news: Buffer): void {
+  #receive(news: Buffer): void {
     const replica = replicaOf(news);
     if (replica === undefined || peerName(replica) === peerName(this.#own())) return;
     this.#others.set(peerName(replica), { replica, at: this.#clock.monotonic() });
@@ -100,7 +100,7 @@ export class Roster {
 }
 
 /** Returns the shard's leader in its newest epoch. A replaced leader may still claim to lead. */
-export function leaderAmong(replicas: readonly ShardReplica[], shard: number) {
+export function findShardLeader(replicas: readonly ShardReplica[], shard: number) {
   const own = replicas.filter((replica) => replica.shard === shard);
   const newest = Math.max(...own.map(({ epoch }) => epoch));
   return own.find(({ role, epoch }) => role === "leading" && epoch === newest);
@@ -121,7 +121,7 @@ export function shardCountOf(replicas: readonly ShardReplica[] = []): number {
 export function missingShard(
   replicas: readonly ShardReplica[],
   node: string,
-  assignment: Assignment = {},
+  assignment: ReplicaAssignment = {},
 ): number | undefined {
   const own = replicas.filter((replica) => replica.node === node);
   const isMissing = ({ shard, role }: ShardReplica): boolean => {

@@ -7,7 +7,7 @@ import type { Mutation } from "../store/base-tree.ts";
 import { Memtable } from "../store/memtable.ts";
 import { imageMutations } from "../store/memtable/image-mutations.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
-import { pageOf, pageQuestion, readPage } from "./row-pages.ts";
+import { encodeRowPage, encodePageRequest, applyRowPage } from "./row-pages.ts";
 
 test("pages hold every row once, and a row that is larger than a page", async () => {
   const base = openMemoryTree(new MemoryTreeStorage());
@@ -19,7 +19,7 @@ test("pages hold every row once, and a row that is larger than a page", async ()
   const copied = new Memtable();
   let pages = 0;
   for (let next: Key | undefined = ""; next !== undefined; pages++) {
-    const page = readPage(pageOf(base, pageQuestion(next)), copied);
+    const page = applyRowPage(encodeRowPage(base, encodePageRequest(next)), copied);
     assert.equal(page.from, 8);
     next = page.next;
   }
@@ -31,8 +31,8 @@ test("pages hold every row once, and a row that is larger than a page", async ()
 
 test("a page that was corrupted in transit is rejected", () => {
   const base = openMemoryTree(new MemoryTreeStorage());
-  const page = pageOf(base, Buffer.from([0, 0, 1, 0]));
-  assert.deepEqual(readPage(page, new Memtable()), { from: 1, next: undefined, bytes: 2 });
+  const page = encodeRowPage(base, Buffer.from([0, 0, 1, 0]));
+  assert.deepEqual(applyRowPage(page, new Memtable()), { from: 1, next: undefined, bytes: 2 });
   page[page.length - 1] = 1;
-  assert.throws(() => readPage(page, new Memtable()), hasCode("CORRUPTION"));
+  assert.throws(() => applyRowPage(page, new Memtable()), hasCode("CORRUPTION"));
 });

@@ -28,14 +28,14 @@ import type { Memtable } from "../store/memtable.ts";
 /** The maximum size of the rows in a page. A single larger row gets a page of its own. */
 const PAGE_BYTES = 512 * 1024;
 
-export function pageQuestion(start: Key): Buffer {
+export function encodePageRequest(start: Key): Buffer {
   const bytes = Buffer.alloc(4);
   bytes.writeUInt32LE(PAGE_BYTES);
   return Buffer.concat([bytes, keyToBytes(start)]);
 }
 
 /** Builds the requested page. Throws CORRUPTION if a row cannot be read. */
-export function pageOf(base: BaseTree, question: Buffer, seen?: LogPlace): Buffer {
+export function encodeRowPage(base: BaseTree, question: Buffer, seen?: LogPlace): Buffer {
   const bytesMax = question.readUInt32LE(0);
   const start = keyFromBytes(question.subarray(4));
   const index = logIndex(base.appliedIndex + 1);
@@ -70,7 +70,7 @@ export interface RowPage {
 }
 
 /** Applies a page to `rows`. Throws CORRUPTION if the page is damaged. */
-export function readPage(page: Buffer, rows: Memtable): RowPage {
+export function applyRowPage(page: Buffer, rows: Memtable): RowPage {
   const decoded = decodePage(page);
   const state: { next: Key | undefined } = { next: undefined };
   decodeMutations(decoded.record.body, {
@@ -88,7 +88,7 @@ export function readPage(page: Buffer, rows: Memtable): RowPage {
  * Returns the newest record that the page's rows may include. Throws CORRUPTION if the page is
  * damaged.
  */
-export function historyOfPage(page: Buffer): LogPlace | undefined {
+export function newestRecordOfPage(page: Buffer): LogPlace | undefined {
   const { record, chain } = decodePage(page);
   return record.time === 0 ? undefined : { index: record.time, crc: chain };
 }

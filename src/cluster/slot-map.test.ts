@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SLOTS } from "../base/crc16.ts";
-import { firstShards, SlotMap } from "./slot-map.ts";
-import type { StoredMap } from "./slot-map.ts";
+import { shardNumbers, SlotMap } from "./slot-map.ts";
+import type { StoredSlotMap } from "./slot-map.ts";
 
-const spread = (map: SlotMap, count: number) => map.towards(map.evenlyOver(firstShards(count)));
+const spread = (map: SlotMap, count: number) => map.towards(map.evenlyOver(shardNumbers(count)));
 
 test("evenlyOver() gives equal shares, and moves only each shard's surplus", () => {
   let map = new SlotMap();
@@ -27,7 +27,7 @@ test("evenlyOver() gives equal shares, and moves only each shard's surplus", () 
       surplus.reduce((sum, each) => sum + each),
     );
     assert.equal(next.version, map.version + 1);
-    map = new SlotMap(JSON.parse(JSON.stringify(next.settled())) as StoredMap);
+    map = new SlotMap(JSON.parse(JSON.stringify(next.settled())) as StoredSlotMap);
     assert.equal(spread(map, count), map);
   }
 });

@@ -9,14 +9,14 @@ import { SLOTS } from "../base/crc16.ts";
 
 export const SHARDS_MAX = 64;
 /** The number of the meta shard, which stores users and catalogs in addition to its own slots. */
-export const META = 0;
+export const META_SHARD = 0;
 const NONE = -1;
 
 /** An inclusive range of slots and their owner. It has a source while the slots are moving. */
 export type SlotRange = readonly [first: number, last: number, owner: number, source?: number];
 
 /** The stored form of a SlotMap. */
-export interface StoredMap {
+export interface StoredSlotMap {
   readonly version: number;
   readonly ranges: readonly SlotRange[];
 }
@@ -32,7 +32,9 @@ export class SlotMap {
   readonly #owners = new Int8Array(SLOTS);
   readonly #sources = new Int8Array(SLOTS);
 
-  constructor({ version, ranges }: StoredMap = { version: 0, ranges: [[0, SLOTS - 1, META]] }) {
+  constructor(
+    { version, ranges }: StoredSlotMap = { version: 0, ranges: [[0, SLOTS - 1, META_SHARD]] },
+  ) {
     this.version = version;
     this.ranges = ranges;
     let count = 0;
@@ -41,7 +43,7 @@ export class SlotMap {
       this.#sources.fill(source, first, last + 1);
       count = Math.max(count, owner + 1, source + 1);
     }
-    this.shards = firstShards(count);
+    this.shards = shardNumbers(count);
     this.sources = [...new Set(ranges.flatMap(([, , , source]) => source ?? []))];
   }
 
@@ -125,7 +127,7 @@ export class SlotMap {
     return this.#withOwners((slot) => this.ownerOf(slot));
   }
 
-  toJSON(): StoredMap {
+  toJSON(): StoredSlotMap {
     return { version: this.version, ranges: this.ranges };
   }
 
@@ -146,6 +148,6 @@ function rangesOf(placeOf: (slot: number) => readonly [number, number?]): SlotRa
 }
 
 /** Returns the shard numbers from 0 to `count` - 1. */
-export function firstShards(count: number): number[] {
+export function shardNumbers(count: number): number[] {
   return Array.from({ length: count }, (_, shard) => shard);
 }

@@ -9,8 +9,8 @@ import { SeededRandom } from "../ports/seeded-random.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import { LeaderLease } from "./leader-lease.ts";
-import type { Renewal, StandIn } from "./lease-claim.ts";
-import { BLOCKED_MS_MAX, StallWatch } from "./stall-watch.ts";
+import type { LeaseRenewal, BackgroundLeaseRenewer } from "./lease-claim.ts";
+import { BLOCKED_MS_MAX, StallWatchdog } from "./stall-watch.ts";
 
 /** A node whose two threads can be paused separately. It takes the lease whenever it can. */
 class Node {
@@ -26,8 +26,8 @@ class Node {
     this.main = new NodeClock(time);
     this.thread = new NodeClock(time);
     const connect = (clock: Clock) => stream.connect({ clock, random, faults });
-    let newest: Renewal | undefined;
-    const watch = new StallWatch({
+    let newest: LeaseRenewal | undefined;
+    const watch = new StallWatchdog({
       clock: this.thread,
       processorMs: () => (this.isBusy ? time.monotonic() : 0),
       connect: async () => {
@@ -37,7 +37,7 @@ class Node {
       },
       onRenewed: (renewal) => (newest = renewal),
     });
-    const standIn: StandIn = {
+    const standIn: BackgroundLeaseRenewer = {
       beat: (held) => this.thread.after(random.below(50), () => watch.beat(held)),
       renewed: () => ([newest, (newest = undefined)] as const)[0],
     };

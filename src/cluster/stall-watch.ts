@@ -12,8 +12,8 @@
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
-import { claimOf } from "./lease-claim.ts";
-import type { Renewal } from "./lease-claim.ts";
+import { decodeLeaseClaim } from "./lease-claim.ts";
+import type { LeaseRenewal } from "./lease-claim.ts";
 
 /**
  * The main thread counts as blocked after this long without a beat. Beats normally arrive every 400
@@ -29,27 +29,27 @@ export const BLOCKED_MS_MAX = 30_000;
 const BUSY_SHARE_MIN = 0.05;
 
 /** The renewal thread's own connection to NATS. */
-export interface StandInConnection {
+export interface LeaseRenewerConnection {
   readonly leases: ShardStream;
   /** Repeats the node's last heartbeat, so that the other nodes do not consider it down. */
   tell(): void;
   close(): Promise<void>;
 }
 
-export interface StallWatchParts {
+export interface StallWatchdogParts {
   readonly clock: Clock;
   /** Returns the processor time that the whole process has used. */
   readonly processorMs: () => number;
-  readonly connect: () => Promise<StandInConnection>;
-  readonly onRenewed: (renewal: Renewal) => void;
+  readonly connect: () => Promise<LeaseRenewerConnection>;
+  readonly onRenewed: (renewal: LeaseRenewal) => void;
 }
 
-export class StallWatch {
-  readonly #parts: StallWatchParts;
+export class StallWatchdog {
+  readonly #parts: StallWatchdogParts;
   #beat: Beat | undefined;
   #timer: Timer | undefined;
 
-  constructor(parts: StallWatchParts) {
+  constructor(parts: StallWatchdogParts) {
     this.#parts = parts;
   }
 
@@ -57,19 +57,22 @@ export class StallWatch {
    * Records that the main thread is running. `held` is its claim, or undefined if it holds no
    * lease.
    */
-  beat(held: Renewal | undefined): void {
+  beat(held: LeaseRenewal | undefined): void {
     const { clock, processorMs } = this.#parts;
     this.#timer?.cancel();
     const beat = held && { held, at: clock.monotonic(), processorMs: processorMs() };
     this.#beat = beat;
     if (beat === undefined) return;
     // If this thread cannot connect, the lease expires, and the main thread reports that.
-    this.#timer = clock.after(BLOCKED_MS, () => void this.#standIn(beat).catch(() => undefined));
+    this.#timer = clock.after(
+      BLOCKED_MS,
+      () => void this.#renewWhileBlocked(beat).catch(() => undefined),
+    );
   }
 
-  async #standIn(beat: Beat): Promise<void> {
+  async #renewWhileBlocked(beat: Beat): Promise<void> {
     const { clock, processorMs, connect } = this.#parts;
-    let connection: StandInConnection | undefined;
+    let connection: LeaseRenewerConnection | undefined;
     let last = beat;
     try {
       while (this.#beat === beat && clock.monotonic() - beat.at < BLOCKED_MS_MAX) {
@@ -87,14 +90,14 @@ export class StallWatch {
     }
   }
 
-  async #renew(connection: StandInConnection, beat: Beat): Promise<void> {
+  async #renew(connection: LeaseRenewerConnection, beat: Beat): Promise<void> {
     const { clock, onRenewed } = this.#parts;
     const { leases } = connection;
     const { held } = beat;
     const { lastSequence } = await leases.state();
     const newest = lastSequence < held.sequence ? null : await leases.get(lastSequence, "leader");
     if (newest === null || this.#beat !== beat) return;
-    const { process, epoch } = claimOf(newest.data);
+    const { process, epoch } = decodeLeaseClaim(newest.data);
     if (process !== held.process || epoch !== held.epoch) return;
     // Add the elapsed time instead of comparing the threads' clocks. The beat took time to arrive,
     // so the result is slightly early, which is safe.
@@ -108,7 +111,7 @@ export class StallWatch {
 }
 
 interface Beat {
-  readonly held: Renewal;
+  readonly held: LeaseRenewal;
   /** The time at which the beat arrived, by this thread's monotonic clock. */
   readonly at: number;
   readonly processorMs: number;

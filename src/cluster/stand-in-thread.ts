@@ -4,20 +4,23 @@
  */
 import { MessageChannel, receiveMessageOnPort, Worker } from "node:worker_threads";
 import type { MessagePort } from "node:worker_threads";
-import type { Renewal, StandIn } from "./lease-claim.ts";
-import type { StandInPlace } from "./nats-stand-in.ts";
+import type { LeaseRenewal, BackgroundLeaseRenewer } from "./lease-claim.ts";
+import type { LeaseRenewerOptions } from "./nats-stand-in.ts";
 
 /**
  * The message that the renewal thread receives with each beat. It is null when the lease has ended.
  */
-export type BeatMessage = { readonly held: Renewal; readonly place: StandInPlace } | null;
+export type LeaseBeatMessage = {
+  readonly held: LeaseRenewal;
+  readonly place: LeaseRenewerOptions;
+} | null;
 
-export class StandInThread implements StandIn {
+export class LeaseRenewerThread implements BackgroundLeaseRenewer {
   readonly #worker: Worker;
   readonly #port: MessagePort;
-  readonly #place: () => StandInPlace;
+  readonly #place: () => LeaseRenewerOptions;
 
-  constructor(program: string, place: () => StandInPlace, warn?: (message: string) => void) {
+  constructor(program: string, place: () => LeaseRenewerOptions, warn?: (message: string) => void) {
     // The port is polled and has no listener, because after a stall renewals must be read before
     // any other event.
     const { port1, port2 } = new MessageChannel();
@@ -30,16 +33,16 @@ export class StandInThread implements StandIn {
     this.#worker.unref();
   }
 
-  beat(held: Renewal | undefined): void {
-    const message: BeatMessage = held === undefined ? null : { held, place: this.#place() };
+  beat(held: LeaseRenewal | undefined): void {
+    const message: LeaseBeatMessage = held === undefined ? null : { held, place: this.#place() };
     this.#port.postMessage(message, []);
   }
 
-  renewed(): Renewal | undefined {
-    for (let newest: Renewal | undefined; ;) {
+  renewed(): LeaseRenewal | undefined {
+    for (let newest: LeaseRenewal | undefined; ;) {
       const received = receiveMessageOnPort(this.#port);
       if (received === undefined) return newest;
-      newest = received.message as Renewal;
+      newest = received.message as LeaseRenewal;
     }
   }
 

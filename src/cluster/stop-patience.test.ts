@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { StopPatience } from "./stop-patience.ts";
+import { ShutdownTimeout } from "./stop-patience.ts";
 
 const failures = {
   "do not answer": () => new Promise<never>(() => {}),
@@ -18,8 +18,8 @@ for (const [name, fail] of Object.entries(failures)) {
     const state = async () => (elapsedMs() === 2_000 ? answer : fail());
     const giveUp = (): void => void giveUps.push(elapsedMs());
     const parts = { clock, leases: { state }, timeoutMs: 1_000, giveUp };
-    const running = new StopPatience(parts);
-    const ended = new StopPatience(parts);
+    const running = new ShutdownTimeout(parts);
+    const ended = new ShutdownTimeout(parts);
     for (const patience of [running, running, ended]) patience.begin();
     ended.end();
     await clock.advance(20_000);

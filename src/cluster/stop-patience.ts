@@ -15,7 +15,7 @@ import { sleep, within } from "../ports/sleep.ts";
 const UNANSWERED_MAX = 3;
 const PAUSE_MS = 200;
 
-export interface StopPatienceOptions {
+export interface ShutdownTimeoutOptions {
   readonly clock: Clock;
   readonly leases: Pick<ShardStream, "state">;
   readonly timeoutMs: number;
@@ -23,11 +23,11 @@ export interface StopPatienceOptions {
   readonly giveUp: () => void;
 }
 
-export class StopPatience {
-  readonly #options: StopPatienceOptions;
+export class ShutdownTimeout {
+  readonly #options: ShutdownTimeoutOptions;
   #state: "idle" | "watching" | "ended" = "idle";
 
-  constructor(options: StopPatienceOptions) {
+  constructor(options: ShutdownTimeoutOptions) {
     this.#options = options;
   }
 

@@ -5,16 +5,16 @@
 import { CronosError } from "../base/errors.ts";
 import type { Disk } from "../ports/disk.ts";
 import { nodeFile } from "./node-file.ts";
-import type { StoppedAt } from "./node-file.ts";
+import type { ShutdownPosition } from "./node-file.ts";
 
 /** Throws INVALID_ARGUMENT if the node that owns `dataDir` is running or was killed. */
-export async function whereStopped(disk: Disk, dataDir: string): Promise<StoppedAt> {
+export async function readShutdownPosition(disk: Disk, dataDir: string): Promise<ShutdownPosition> {
   const state = await nodeFile(disk, dataDir).read();
-  if (state?.stopped === undefined) throw notStopped(dataDir);
+  if (state?.stopped === undefined) throw notStoppedError(dataDir);
   return state.stopped;
 }
 
-export function notStopped(dataDir: string): CronosError {
+export function notStoppedError(dataDir: string): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `${dataDir} belongs to a cluster node that is running or was killed: its newest writes are ` +

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { StreamCopy } from "./broker-findings.ts";
-import { keepStreams } from "./stream-keeper.ts";
+import { reconcileStreams } from "./stream-keeper.ts";
 
 /** The stream is on the servers a, b and c. */
 const cases = [
@@ -25,7 +25,7 @@ for (const [rule, { up, current, replicas }, expected] of cases) {
     const copies = ["a", "b", "c"].map((server): StreamCopy => {
       return { server, state: current.includes(server) ? "current" : "behind" };
     });
-    void keepStreams({
+    void reconcileStreams({
       clock,
       admin: {
         replaceCopy: async (_, server) => void done.push(`replace ${server}`),

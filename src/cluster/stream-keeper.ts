@@ -11,7 +11,7 @@ import type { BrokerFacts, StreamCopies } from "./broker-findings.ts";
  * The longest interval between checks. Checks are infrequent because each one connects to every
  * server.
  */
-const LOOK_MS_MAX = 60_000;
+const CHECK_INTERVAL_MS_MAX = 60_000;
 
 export interface StreamAdmin {
   /** Removes the stream's copy from `server`. JetStream chooses the server for the new copy. */
@@ -19,7 +19,7 @@ export interface StreamAdmin {
   setCopies(stream: string, count: number): Promise<void>;
 }
 
-export interface StreamKeeperParts {
+export interface StreamReconcilerParts {
   readonly clock: Clock;
   readonly admin: StreamAdmin;
   readonly report: () => Promise<BrokerFacts>;
@@ -31,9 +31,9 @@ export interface StreamKeeperParts {
 }
 
 /** Checks and repairs the streams periodically, until `isClosed` returns true. */
-export async function keepStreams(parts: StreamKeeperParts): Promise<void> {
+export async function reconcileStreams(parts: StreamReconcilerParts): Promise<void> {
   const { clock, replaceAfterMs, isClosed } = parts;
-  const lookMs = Math.min(replaceAfterMs / 4, LOOK_MS_MAX);
+  const lookMs = Math.min(replaceAfterMs / 4, CHECK_INTERVAL_MS_MAX);
   /** The monotonic time since which each server has been down, by server name. */
   const downSince = new Map<string, number>();
   for (; !isClosed(); await sleep(clock, lookMs)) {
@@ -68,7 +68,7 @@ interface Servers {
 async function repair(
   { stream, copies, wanted }: StreamCopies,
   { replicas, up, isLost }: Servers,
-  { admin, warn }: StreamKeeperParts,
+  { admin, warn }: StreamReconcilerParts,
 ): Promise<void> {
   const spare = up.filter((name) => copies.every(({ server }) => server !== name)).length;
   // A new, empty copy can vote, so add one only while all remaining copies have every record.

@@ -45,7 +45,7 @@ export async function readStreamView(
 }
 
 function copyOf(peer: PeerInfo): StreamCopy {
-  const isCurrent = peer.current || (isHeard(peer) && (peer.lag ?? 0) <= LAG_MAX);
+  const isCurrent = peer.current || (isActive(peer) && (peer.lag ?? 0) <= LAG_MAX);
   return { server: peer.name, state: peer.offline ? "offline" : isCurrent ? "current" : "behind" };
 }
 
@@ -54,16 +54,16 @@ function copyOf(peer: PeerInfo): StreamCopy {
  * responding for up to 20 s, although it cannot store anything.
  */
 export function hasQuorum({ replicas = [] }: ClusterInfo = {}): boolean {
-  return 2 * (1 + replicas.filter(isHeard).length) > 1 + replicas.length;
+  return 2 * (1 + replicas.filter(isActive).length) > 1 + replicas.length;
 }
 
 /** `active` is 0 for a server that has never answered. */
-function isHeard({ active }: PeerInfo): boolean {
+function isActive({ active }: PeerInfo): boolean {
   return active > 0 && active < SILENT_NS;
 }
 
 /** Returns a view on whose leader more than half of the servers agree, if there is one. */
-export function agreedView(views: readonly StreamView[]): StreamView {
+export function majorityView(views: readonly StreamView[]): StreamView {
   return views.find((view) => {
     return views.filter((other) => haveSameLeader(view, other)).length > views.length / 2;
   });

@@ -3,7 +3,7 @@ import { CronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
 import { holdersOf } from "./assignment.ts";
-import type { Assignment } from "./assignment.ts";
+import type { ReplicaAssignment } from "./assignment.ts";
 import type { NodeView } from "./cluster-view.ts";
 import type { RangeComparison } from "./replica-check.ts";
 
@@ -11,7 +11,7 @@ const STEP_MS = 1_000;
 /** The number of attempts per range, since a busy node may miss a comparison. */
 const TRIES_MAX = 3;
 
-export interface Verification {
+export interface ReplicaVerification {
   readonly rows: number;
   /**
    * The nodes whose rows differ. With several shards an entry includes the shard, as in "n2, shard
@@ -35,7 +35,11 @@ export interface VerifyParts {
  * Returns the nodes that should have a shard. A node that is down and whose replicas were replaced
  * is left out.
  */
-export function expectedNodes(nodes: readonly NodeView[], assignment: Assignment, shard: number) {
+export function expectedNodes(
+  nodes: readonly NodeView[],
+  assignment: ReplicaAssignment,
+  shard: number,
+) {
   const isMember = ({ name, role }: NodeView): boolean => {
     return role !== "gone" || (assignment.holders?.flat().includes(name) ?? true);
   };
@@ -46,12 +50,15 @@ export function expectedNodes(nodes: readonly NodeView[], assignment: Assignment
  * Runs one step. Throws INVALID_ARGUMENT for a malformed `after`, and UNAVAILABLE if a shard cannot
  * be compared.
  */
-export async function verifyReplicas(parts: VerifyParts, after = "0:"): Promise<Verification> {
+export async function verifyReplicas(
+  parts: VerifyParts,
+  after = "0:",
+): Promise<ReplicaVerification> {
   const { clock, shardCount, nodesOf, compare } = parts;
   const until = clock.monotonic() + STEP_MS;
   const differing = new Set<string>();
   const notCompared = new Set<string>();
-  let { shard, start } = placeOf(after);
+  let { shard, start } = parseToken(after);
   let rows = 0;
   const named = (node: string): string => (shardCount > 1 ? `${node}, shard ${shard}` : node);
   while (shard < shardCount && clock.monotonic() < until) {
@@ -74,7 +81,7 @@ export async function verifyReplicas(parts: VerifyParts, after = "0:"): Promise<
   return { ...result, next: `${shard}:${Buffer.from(start, "latin1").toString("hex")}` };
 }
 
-function placeOf(token: string): { shard: number; start: Key } {
+function parseToken(token: string): { shard: number; start: Key } {
   const [, shard, hex] = /^(\d{1,5}):((?:[0-9a-f]{2}){0,4096})$/.exec(token) ?? [];
   if (hex !== undefined) {
     return { shard: Number(shard), start: Buffer.from(hex, "hex").toString("latin1") };

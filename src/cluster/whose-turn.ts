@@ -4,10 +4,10 @@
  * which node becomes the leader, never correctness.
  */
 import type { LeaderLease } from "./leader-lease.ts";
-import type { Members } from "./members.ts";
+import type { ClusterMembers } from "./members.ts";
 
 /** The additional delay for each node that is a better candidate. */
-const TURN_MS = 300;
+const RANK_DELAY_MS = 300;
 /** A leader that has sent no heartbeat for this long is assumed to have stopped or stalled. */
 const SILENT_MS = 1_500;
 /**
@@ -21,10 +21,14 @@ const RENEWAL_MS = 1_500;
 /**
  * Returns how long the lease must have been free before this node, at record `index`, claims it.
  */
-export function turnMs(lease: LeaderLease, members: Members, index: number): number {
+export function electionDelayMs(
+  lease: LeaderLease,
+  members: ClusterMembers,
+  index: number,
+): number {
   if (lease.isGivenToUs) return 0;
   const { node } = lease.claim;
-  const rankMs = members.betterThan(index, node) * TURN_MS;
+  const rankMs = members.betterThan(index, node) * RANK_DELAY_MS;
   if (!members.isLeading(node, SILENT_MS)) return rankMs;
   return lease.renewableForMs < RENEWAL_MS ? Infinity : LATE_MS + rankMs;
 }

@@ -6,7 +6,7 @@
  */
 import type { EventsModel } from "../models/events/events-model.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
-import { FollowingShard } from "../shard/following-shard.ts";
+import { FollowerShard } from "../shard/following-shard.ts";
 import type { Shard } from "../shard/shard.ts";
 import type { Transaction } from "../shard/transaction.ts";
 import type { Documents } from "./documents/documents.ts";
@@ -166,13 +166,13 @@ export class Engine implements EmbeddedDatabase, StatsSource {
    */
   refresh(what: RefreshedPart = "all"): void {
     for (const shard of [this.#services.keysShard, what === "all" ? this.#shard : undefined]) {
-      if (shard instanceof FollowingShard) shard.refresh(what === "logins");
+      if (shard instanceof FollowerShard) shard.refresh(what === "logins");
     }
   }
 
   /** True if this engine is a read-only follower opened by follow(). */
   get follows(): boolean {
-    return this.#shard instanceof FollowingShard;
+    return this.#shard instanceof FollowerShard;
   }
 
   /**

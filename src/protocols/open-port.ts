@@ -6,10 +6,10 @@
 import { createServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import type { Duplex } from "node:stream";
-import type { ConnectionEnds, SuspendedClient } from "../cluster/node-stream.ts";
+import type { ConnectionEndpoints, SuspendedClient } from "../cluster/node-stream.ts";
 
 /** A connection forwarded by another node. It reports the addresses of the original connection. */
-export interface RelayedConnection extends Duplex, ConnectionEnds {
+export interface RelayedConnection extends Duplex, ConnectionEndpoints {
   /** Must be called when a listener has accepted the connection. */
   taken?(): void;
   /** Lets the leader hand the connection back at a handover. See NodeStream. */
@@ -20,7 +20,7 @@ export interface RelayedConnection extends Duplex, ConnectionEnds {
 }
 
 /** A client's connection: a direct socket, or a stream forwarded by another node. */
-export type ClientSocket = (Socket & Pick<ConnectionEnds, "clientState">) | RelayedConnection;
+export type ClientSocket = (Socket & Pick<ConnectionEndpoints, "clientState">) | RelayedConnection;
 
 export interface Acceptor {
   /** Accepts a connection that a client made directly to the port. */

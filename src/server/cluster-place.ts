@@ -3,7 +3,7 @@
  * settings.
  */
 import { hostname, networkInterfaces } from "node:os";
-import type { NodePlace } from "../cluster/connect-node.ts";
+import type { NodeConnectionOptions } from "../cluster/connect-node.ts";
 import { hostAndPort } from "../log/jetstream/nats-address.ts";
 import { defaultLogBytesMax } from "./config/nats-settings.ts";
 import { credentialsReader } from "./config/read-credentials.ts";
@@ -13,7 +13,11 @@ import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 /**
  * Returns the options for joining the cluster. Throws INVALID_ARGUMENT for a bad TLS or login file.
  */
-export function clusterPlace(config: ServerConfig, cluster: ClusterConfig, shard = 0): NodePlace {
+export function clusterPlace(
+  config: ServerConfig,
+  cluster: ClusterConfig,
+  shard = 0,
+): NodeConnectionOptions {
   const {
     servers,
     name: clusterName,

@@ -5,9 +5,9 @@
  */
 import { must } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
-import type { Assignment } from "../cluster/assignment.ts";
+import type { ReplicaAssignment } from "../cluster/assignment.ts";
 import type { ClientAddresses, ClusterView, NodeView, Role } from "../cluster/cluster-view.ts";
-import { LAST_CLIENTS_MS, leaderWaitMs } from "../cluster/deadlines.ts";
+import { HANDOVER_GRACE_MS, leaderWaitMs } from "../cluster/deadlines.ts";
 import { missingShard, shardCountOf } from "../cluster/roster.ts";
 import type { Engine } from "../engine/engine.ts";
 import { openNode } from "../engine/open/open-node.ts";
@@ -54,7 +54,7 @@ export interface NodeShards {
   /** Connects the engine to the other shards when this node becomes the leader. */
   join(engine: Engine, context: ListenContext, node: OpenNode): Promise<JoinedShards>;
   /** Called when this node becomes a follower. Returns a function that stops following. */
-  follow(engine: Engine, announced: () => Assignment | undefined): () => void;
+  follow(engine: Engine, announced: () => ReplicaAssignment | undefined): () => void;
   readonly serveCopy: ServeCopy;
 }
 
@@ -124,7 +124,7 @@ export class ClusterServer {
     this.#isStopping = true;
     const node = await this.#node;
     const backupsStopped = this.#backups.stop();
-    if (await this.retire()) await sleep(this.#options.parts.clock, LAST_CLIENTS_MS);
+    if (await this.retire()) await sleep(this.#options.parts.clock, HANDOVER_GRACE_MS);
     const closed = this.#ports.close();
     await Promise.all([backupsStopped, node.close()]);
     // A client that does not close its connection would keep the port open.
@@ -286,7 +286,7 @@ export class ClusterServer {
     return hasDiverged ? "This node has records that the NATS servers have lost" : undefined;
   }
 
-  get #assignment(): Assignment | undefined {
+  get #assignment(): ReplicaAssignment | undefined {
     return this.#opened?.process?.assignment;
   }
 

@@ -4,14 +4,14 @@
 import { workerData } from "node:worker_threads";
 import type { MessagePort } from "node:worker_threads";
 import { must } from "../base/assert.ts";
-import { StallWatch } from "../cluster/stall-watch.ts";
-import type { BeatMessage } from "../cluster/stand-in-thread.ts";
+import { StallWatchdog } from "../cluster/stall-watch.ts";
+import type { LeaseBeatMessage } from "../cluster/stand-in-thread.ts";
 import { RealClock } from "../ports/real-clock.ts";
 
 const port = workerData as MessagePort;
-let last: BeatMessage = null;
+let last: LeaseBeatMessage = null;
 
-const watch = new StallWatch({
+const watch = new StallWatchdog({
   clock: new RealClock(),
   processorMs: () => {
     const { user, system } = process.cpuUsage();
@@ -20,12 +20,12 @@ const watch = new StallWatch({
   // The NATS client is loaded on demand, because the thread rarely needs it.
   connect: async () => {
     const { place } = must(last);
-    return (await import("../cluster/nats-stand-in.ts")).connectStandIn(place);
+    return (await import("../cluster/nats-stand-in.ts")).connectLeaseRenewer(place);
   },
   onRenewed: (renewal) => port.postMessage(renewal),
 });
 
-port.on("message", (message: BeatMessage) => {
+port.on("message", (message: LeaseBeatMessage) => {
   last = message;
   watch.beat(message?.held);
 });

@@ -1,6 +1,6 @@
 /** Creates a server's backups, both on request and on a schedule. */
 import { isDeepStrictEqual } from "node:util";
-import { firstShards } from "../cluster/slot-map.ts";
+import { shardNumbers } from "../cluster/slot-map.ts";
 import { createBackup } from "../engine/backup/create-backup.ts";
 import type { BackupEnd } from "../engine/backup/increment.ts";
 import { paced } from "../engine/backup/paced.ts";
@@ -50,7 +50,7 @@ export class ServerBackups {
     const { createNodeBackup } = await import("../engine/backup/node-backup.ts");
     const { holdLog, holdLogOf, countShards } = await this.#node;
     const further = async () => {
-      return firstShards(await countShards())
+      return shardNumbers(await countShards())
         .slice(1)
         .map((shard) => ({ shard, holdLog: holdLogOf(shard) }));
     };

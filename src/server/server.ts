@@ -11,7 +11,7 @@ import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../base/errors.ts";
 import type { BrokerReport } from "../cluster/broker-report.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
-import type { Verification } from "../cluster/verify-replicas.ts";
+import type { ReplicaVerification } from "../cluster/verify-replicas.ts";
 import type { AdminApi } from "../engine/admin/admin-api.ts";
 import type { KeyOperations } from "../engine/operations/guarded-series-keys.ts";
 import type { SeriesAccess } from "../engine/operations/series-access.ts";
@@ -125,7 +125,7 @@ export interface ListenContext {
   readonly cluster?: (() => ClusterView) | undefined;
   readonly isRoleChange?: boolean | undefined;
   readonly transfer?: ((to?: string) => Promise<string>) | undefined;
-  readonly verify?: ((after?: string) => Promise<Verification>) | undefined;
+  readonly verify?: ((after?: string) => Promise<ReplicaVerification>) | undefined;
   readonly brokers?: (() => Promise<BrokerReport>) | undefined;
   /** The routing of RESP commands to shards. It is set only with several shards. */
   readonly routing?: RespRouting | undefined;
@@ -204,7 +204,7 @@ export interface ServedNode {
   readonly cluster: () => ClusterView;
   /** Transfers leadership, and resolves with the new leader's name. */
   transfer?(to?: string): Promise<string>;
-  verify?(after?: string): Promise<Verification>;
+  verify?(after?: string): Promise<ReplicaVerification>;
   brokers?(): Promise<BrokerReport>;
   /** The node's backups, which continue across role changes. */
   readonly backups?: ServerBackups;

@@ -13,7 +13,7 @@ import { endSpan, spanTime, startSpan } from "../ports/tracing.ts";
 /**
  * The maximum number of append spans under one parent span. A streaming request may write for days.
  */
-export const APPENDS_SHOWN_MAX = 100;
+export const APPEND_SPANS_MAX = 100;
 
 /**
  * The part of an OpenTelemetry span that is used here. It is declared locally because the package's
@@ -32,7 +32,7 @@ export class BatchSpans {
 
   add(span: WaitingSpan): void {
     const shown = appendsShown.get(span) ?? 0;
-    if (shown >= APPENDS_SHOWN_MAX || this.#waiting.has(span)) return;
+    if (shown >= APPEND_SPANS_MAX || this.#waiting.has(span)) return;
     appendsShown.set(span, shown + 1);
     this.#waiting.set(span, spanTime());
   }
@@ -48,17 +48,17 @@ export class BatchSpans {
     const sync = this.#sync;
     const now = spanTime();
     for (const [waiting, startTime] of this.#waiting) {
-      const append = startSpan("log append", { startTime, attributes }, below(waiting));
+      const append = startSpan("log append", { startTime, attributes }, childContextOf(waiting));
       if (sync !== undefined) {
         // A request that only read the record's rows may have started waiting during the sync.
         const options = { startTime: Math.min(Math.max(sync.start, startTime), sync.end) };
-        endSpan(startSpan("log sync", options, below(append)), undefined, sync.end);
+        endSpan(startSpan("log sync", options, childContextOf(append)), undefined, sync.end);
       }
       endSpan(append, errorType, now);
     }
   }
 }
 
-function below(parent: WaitingSpan) {
+function childContextOf(parent: WaitingSpan) {
   return continuing(parent.spanContext());
 }

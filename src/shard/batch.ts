@@ -12,7 +12,7 @@ import type { TipMark } from "../store/store.ts";
 import type { BatchSpans } from "./batch-spans.ts";
 
 /** The log position and the time that a batch is assigned when it is sealed. */
-export interface Seal {
+export interface BatchSeal {
   readonly index: LogIndex;
   readonly time: number;
   /** The state of the store directly after this batch. */
@@ -20,7 +20,7 @@ export interface Seal {
 }
 
 /** Writes that may not be durable yet. A caller that made or read them waits for the outcome. */
-export interface Pending {
+export interface PendingWrites {
   readonly state: "pending" | "durable" | "lost";
   /** Resolves when the writes are durable, and rejects if they are lost. */
   readonly settled: Promise<void>;
@@ -31,21 +31,21 @@ export interface Pending {
   addHooks(hooks: readonly (() => void)[]): void;
 }
 
-export class Batch implements Pending {
-  state: Pending["state"] = "pending";
+export class Batch implements PendingWrites {
+  state: PendingWrites["state"] = "pending";
   readonly arena: MutationArena;
   /** Settles when the batch is durable or lost. */
   readonly settled: Promise<void>;
   /** The number of operations that wrote to this batch. */
   operations = 0;
-  seal: Seal | undefined;
+  seal: BatchSeal | undefined;
   /** The result of this batch's append, which may arrive before the results of earlier batches. */
   appended: "durable" | CronosError | undefined;
   /** The sampled trace spans that wait for this batch, if there are any. */
   spans: BatchSpans | undefined;
   /**
-   * Functions that copy the batch's changes to other shards (see Spread.copying()). They never
-   * reject.
+   * Functions that copy the batch's changes to other shards (see CrossShardHooks.copying()). They
+   * never reject.
    */
   copies: Set<() => Promise<void>> | undefined;
   readonly #hooks: (() => void)[] = [];

@@ -44,14 +44,14 @@ export interface ReadSet {
 export type Conflict = { readonly key: Key } | "too-old";
 
 /** Decides whether a write to `key` is a conflict. A range deletion is always a conflict. */
-export type WriteTest = (key: Key) => boolean;
+export type ConflictFilter = (key: Key) => boolean;
 
-const always: WriteTest = () => true;
+const always: ConflictFilter = () => true;
 
 /** A transaction's handle on the history. It must be closed exactly once. */
 export interface HistoryReader {
   /** Returns a conflict if anything in the read set was written since the reader's snapshot. */
-  conflict(reads: ReadSet, isConflict?: WriteTest): Conflict | undefined;
+  conflict(reads: ReadSet, isConflict?: ConflictFilter): Conflict | undefined;
   close(): void;
 }
 
@@ -120,9 +120,9 @@ export class CommitHistory implements WriteSink {
     this.#floor = 0;
   }
 
-  #conflict(reads: ReadSet, seen: number, isConflict: WriteTest): Conflict | undefined {
+  #conflict(reads: ReadSet, seen: number, isConflict: ConflictFilter): Conflict | undefined {
     if (seen < this.#floor) return "too-old";
-    const ranges = merged(reads.ranges);
+    const ranges = mergeRanges(reads.ranges);
     for (const generation of [this.#older, this.#newer]) {
       if (generation.newestVersion <= seen) continue;
       for (const key of reads.keys) {
@@ -172,7 +172,7 @@ class Generation {
   }
 
   /** Returns a key in the range that was written after operation `seen`, if there is one. */
-  writtenIn(range: KeyRange, seen: number, isConflict: WriteTest): Key | undefined {
+  writtenIn(range: KeyRange, seen: number, isConflict: ConflictFilter): Key | undefined {
     if ((this.#deleted.floor(range.start) ?? 0) > seen) return range.start;
     for (const key of newerIn(this.#written, range, seen)) if (isConflict(key)) return key;
     const [deleted] = newerIn(this.#deleted, range, seen);
@@ -198,7 +198,7 @@ function* newerIn(tree: OrderedTree<number>, range: KeyRange, seen: number): Ite
 }
 
 /** Merges overlapping ranges, so that each part of the history is scanned only once. */
-function merged(ranges: readonly KeyRange[]): KeyRange[] {
+function mergeRanges(ranges: readonly KeyRange[]): KeyRange[] {
   const sorted = ranges
     .filter(({ start, end }) => end === undefined || start < end)
     .sort((a, b) => (a.start < b.start ? -1 : 1));

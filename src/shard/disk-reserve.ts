@@ -17,7 +17,8 @@
  * reserve, the snapshot that pins the most is aborted, even in the middle of a flush.
  *
  * A write only decrements a budget. The disk is measured again when the budget is spent. Because
- * other programs may write to the disk, it is also measured every LOOK_MS while there are writes.
+ * other programs may write to the disk, it is also measured every CHECK_INTERVAL_MS while there are
+ * writes.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
@@ -27,8 +28,8 @@ import type { HeldSnapshots } from "./held-snapshots.ts";
 /** The reserve and the free space of the disk that holds the log and the base tree. */
 export interface DiskSpace {
   /**
-   * The number of bytes reserved for operations that free space. At most RESERVE_PART of the disk
-   * is reserved.
+   * The number of bytes reserved for operations that free space. At most RESERVE_FRACTION of the
+   * disk is reserved.
    */
   readonly reserveBytes: number;
   readonly measure: () => Promise<{ readonly freeBytes: number; readonly totalBytes: number }>;
@@ -50,10 +51,10 @@ export interface DiskReserveOptions {
 }
 
 /** The largest fraction of the disk that is reserved. */
-const RESERVE_PART = 1 / 8;
+const RESERVE_FRACTION = 1 / 8;
 /** The intervals between measurements of the disk: while there are writes, and while it is full. */
-const LOOK_MS = 1000;
-const LOOK_FULL_MS = 250;
+const CHECK_INTERVAL_MS = 1000;
+const FULL_CHECK_INTERVAL_MS = 250;
 /**
  * Rows take up to this many times their size in the base tree, where pages are half full at worst.
  */
@@ -63,12 +64,12 @@ const BASE_FACTOR = 2;
 const BASE_FACTOR_MIN = 1.1;
 /**
  * The minimum space that a flush needs to copy the pages that it changes. On a tiny disk, the
- * fraction FLUSH_PART_MIN of the disk is used instead.
+ * fraction FLUSH_FRACTION_MIN of the disk is used instead.
  */
 const FLUSH_BYTES_MIN = 512 * 1024;
-const FLUSH_PART_MIN = 1 / 64;
+const FLUSH_FRACTION_MIN = 1 / 64;
 /** The DISK_FULL error mentions a snapshot only if it pins at least this many bytes. */
-const PINNED_BYTES_TOLD = 1024 * 1024;
+const PINNED_BYTES_REPORTED_MIN = 1024 * 1024;
 const almostFull = ", which is almost full";
 
 interface SpaceParts {
@@ -80,18 +81,18 @@ interface SpaceParts {
  * Returns whether the base tree has space for `rowBytes` of rows. A flush that cannot succeed would
  * use up the remaining space, and LMDB does not survive repeated failed flushes.
  */
-export async function hasRoomForRows(parts: SpaceParts, rowBytes: number): Promise<boolean> {
+export async function hasSpaceForRows(parts: SpaceParts, rowBytes: number): Promise<boolean> {
   return (await missingForRows(parts, rowBytes)) <= 0;
 }
 
 async function missingForRows({ disk, base }: SpaceParts, rowBytes: number): Promise<number> {
   if (disk === undefined) return 0;
   const { freeBytes, totalBytes } = await disk.measure();
-  const least = Math.min(FLUSH_BYTES_MIN, totalBytes * FLUSH_PART_MIN);
+  const least = Math.min(FLUSH_BYTES_MIN, totalBytes * FLUSH_FRACTION_MIN);
   return BASE_FACTOR_MIN * rowBytes + least - freeBytes - base.stats().bytesReusable;
 }
 
-interface Room {
+interface SpaceMeasurement {
   readonly freeBytes: number;
   readonly reserveBytes: number;
   /** The space that is available for new rows without using the reserve. */
@@ -101,7 +102,7 @@ interface Room {
 }
 
 /** Returns the smallest amount of free space that is considered useful. */
-function leastOf({ reserveBytes }: Room): number {
+function usefulBytesMin({ reserveBytes }: SpaceMeasurement): number {
   return reserveBytes / 8;
 }
 
@@ -109,13 +110,13 @@ export class DiskReserve {
   readonly #options: DiskReserveOptions;
   #cause: CronosError | undefined;
   /** The number of bytes that may be written before the disk is measured again. */
-  #left = 0;
+  #budgetBytes = 0;
   /** The latest measurement. `#loggedBytes` counts the bytes appended to the log since then. */
-  #room: Room | undefined;
+  #measurement: SpaceMeasurement | undefined;
   #loggedBytes = 0;
-  #lookedAt: number;
+  #checkedAt: number;
   #logHeldBytesMax: number | undefined;
-  #looking: Promise<void> | undefined;
+  #checking: Promise<void> | undefined;
   #timer: Timer | undefined;
   /** Whether anything was written since this class last requested a flush. */
   #hasWritten = true;
@@ -123,7 +124,7 @@ export class DiskReserve {
 
   constructor(options: DiskReserveOptions) {
     this.#options = options;
-    this.#lookedAt = options.clock.monotonic();
+    this.#checkedAt = options.clock.monotonic();
   }
 
   /** The error for operations that do not free space, or undefined if the disk is not full. */
@@ -138,16 +139,16 @@ export class DiskReserve {
 
   /** Returns the running measurement if the write budget is spent. Writers must wait for it. */
   room(): Promise<void> | undefined {
-    return this.#left < 0 ? this.#looking : undefined;
+    return this.#budgetBytes < 0 ? this.#checking : undefined;
   }
 
   /** Accounts for a record of this size that is being appended to the log. */
   wrote(bytes: number): void {
-    this.#left -= bytes;
+    this.#budgetBytes -= bytes;
     this.#loggedBytes += bytes;
     this.#hasWritten = true;
-    const isOld = this.#options.clock.monotonic() - this.#lookedAt > LOOK_MS;
-    if (this.#left < 0 || isOld) void this.look();
+    const isOld = this.#options.clock.monotonic() - this.#checkedAt > CHECK_INTERVAL_MS;
+    if (this.#budgetBytes < 0 || isOld) void this.look();
   }
 
   /**
@@ -156,22 +157,22 @@ export class DiskReserve {
   failed(cause: CronosError): void {
     // The log of a cluster is not on this disk, so the advice would be wrong.
     const isElsewhere = cause.details["stream"] !== undefined;
-    this.#become(isElsewhere ? cause : this.#fullError(cause.message, "delete data", { cause }));
-    this.#lookLater();
+    this.#setCause(isElsewhere ? cause : this.#fullError(cause.message, "delete data", { cause }));
+    this.#scheduleCheck();
   }
 
-  /** Works like hasRoomForRows(), but first aborts snapshots if that frees enough space. */
+  /** Works like hasSpaceForRows(), but first aborts snapshots if that frees enough space. */
   async hasRoom(rowBytes: number): Promise<boolean> {
     for (;;) {
       const missing = await missingForRows(this.#options, rowBytes);
       if (missing <= 0) return true;
-      if (!this.#endLargest(missing)) return false;
+      if (!this.#abortLargestSnapshot(missing)) return false;
     }
   }
 
   /** Aborts snapshots that make the base tree grow into the reserve. Call this during a flush. */
   keepReserve(): void {
-    const room = this.#room;
+    const room = this.#measurement;
     if (room === undefined) return;
     const { base } = this.#options;
     const free = room.freeBytes - this.#loggedBytes + room.baseBytes;
@@ -179,30 +180,30 @@ export class DiskReserve {
     do {
       const { bytesOnDisk, bytesReusable } = base.stats();
       missing = room.reserveBytes + bytesOnDisk - free - bytesReusable;
-    } while (missing > 0 && this.#endLargest(Math.max(missing, leastOf(room))));
+    } while (missing > 0 && this.#abortLargestSnapshot(Math.max(missing, usefulBytesMin(room))));
   }
 
   /**
    * Measures the free space and updates `cause`. If space is low, it flushes and measures again.
    */
   look(): Promise<void> {
-    this.#looking ??= this.#look().finally(() => {
-      this.#looking = undefined;
-      if (this.#cause !== undefined) this.#lookLater();
+    this.#checking ??= this.#check().finally(() => {
+      this.#checking = undefined;
+      if (this.#cause !== undefined) this.#scheduleCheck();
     });
-    return this.#looking;
+    return this.#checking;
   }
 
   async close(): Promise<void> {
     this.#closed = true;
     this.#timer?.cancel();
-    await this.#looking;
+    await this.#checking;
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     if (this.#closed) return;
     const { clock, flush, memoryBytes, moveOn } = this.#options;
-    this.#lookedAt = clock.monotonic();
+    this.#checkedAt = clock.monotonic();
     try {
       let room = await this.#measure();
       const isLittle = room.rowBytes <= 0 || room.freeBytes < room.reserveBytes / 2;
@@ -215,64 +216,67 @@ export class DiskReserve {
         await flush().catch(() => {});
         room = await this.#measure();
       }
-      while (this.#isShort(room) && this.#endLargest(leastOf(room) - Math.min(0, room.rowBytes))) {
+      while (
+        this.#isShort(room) &&
+        this.#abortLargestSnapshot(usefulBytesMin(room) - Math.min(0, room.rowBytes))
+      ) {
         room = await this.#measure();
       }
-      this.#judge(room);
+      this.#applyMeasurement(room);
     } catch (error) {
       // If the disk cannot be measured, writes continue until one fails.
-      this.#left = Number.POSITIVE_INFINITY;
-      this.#become(toCronosError(error).code === "DISK_FULL" ? this.#cause : undefined);
+      this.#budgetBytes = Number.POSITIVE_INFINITY;
+      this.#setCause(toCronosError(error).code === "DISK_FULL" ? this.#cause : undefined);
     }
   }
 
-  async #measure(): Promise<Room> {
+  async #measure(): Promise<SpaceMeasurement> {
     const { disk, base, memoryBytes } = this.#options;
     const { freeBytes, totalBytes } = await disk.measure();
-    const reserveBytes = Math.min(disk.reserveBytes, totalBytes * RESERVE_PART);
+    const reserveBytes = Math.min(disk.reserveBytes, totalBytes * RESERVE_FRACTION);
     const inMemory = BASE_FACTOR * memoryBytes();
     const { bytesReusable, bytesOnDisk } = base.stats();
     const rowBytes = freeBytes + bytesReusable - inMemory - reserveBytes;
     this.#loggedBytes = 0;
-    this.#room = { freeBytes, reserveBytes, rowBytes, baseBytes: bytesOnDisk };
-    return this.#room;
+    this.#measurement = { freeBytes, reserveBytes, rowBytes, baseBytes: bytesOnDisk };
+    return this.#measurement;
   }
 
-  #isShort(room: Room): boolean {
+  #isShort(room: SpaceMeasurement): boolean {
     // Writes resume only when some extra space is free, or they would stop again at once.
-    return room.rowBytes <= (this.#cause === undefined ? 0 : leastOf(room));
+    return room.rowBytes <= (this.#cause === undefined ? 0 : usefulBytesMin(room));
   }
 
   /**
    * Aborts the snapshot that pins the most if that frees `missingBytes`. Returns whether it did.
    */
-  #endLargest(missingBytes: number): boolean {
+  #abortLargestSnapshot(missingBytes: number): boolean {
     const { snapshots } = this.#options;
     return snapshots.stats.pinnedBytes >= missingBytes && snapshots.endLargest(almostFull);
   }
 
-  #judge(room: Room): void {
+  #applyMeasurement(room: SpaceMeasurement): void {
     const { freeBytes, rowBytes } = room;
-    const least = leastOf(room);
+    const least = usefulBytesMin(room);
     const isFull = this.#isShort(room) || freeBytes < least;
     // A record takes its size in the log, and BASE_FACTOR times that later.
-    this.#left = (isFull ? least : Math.min(rowBytes, freeBytes)) / 4;
-    this.#become(isFull ? this.#causeOf(room) : undefined);
+    this.#budgetBytes = (isFull ? least : Math.min(rowBytes, freeBytes)) / 4;
+    this.#setCause(isFull ? this.#causeOf(room) : undefined);
   }
 
-  #causeOf(room: Room): CronosError {
+  #causeOf(room: SpaceMeasurement): CronosError {
     const { freeBytes, rowBytes } = room;
     const left = `Disk is full: the remaining ${Math.floor(freeBytes / 1024)} KB are`;
-    if (freeBytes >= leastOf(room)) {
+    if (freeBytes >= usefulBytesMin(room)) {
       return this.#fullError(`${left} reserved for writes that free space`, "delete data");
     }
     // The reserve is used up, and deleting rows only frees pages inside the base tree's file.
-    const missingBytes = leastOf(room) - Math.min(freeBytes, rowBytes);
+    const missingBytes = usefulBytesMin(room) - Math.min(freeBytes, rowBytes);
     const remedy = `free about ${Math.ceil(missingBytes / 2 ** 20)} MB outside the database`;
     return this.#fullError(`${left} not enough, and deleting data may not help`, remedy);
   }
 
-  #become(cause: CronosError | undefined): void {
+  #setCause(cause: CronosError | undefined): void {
     const isNew = (cause === undefined) !== (this.#cause === undefined);
     this.#cause = cause;
     if (isNew) this.#options.onChange();
@@ -282,14 +286,14 @@ export class DiskReserve {
     const { ageMs, pinnedBytes } = this.#options.snapshots.stats;
     const held = `a transaction or query open for ${Math.ceil(ageMs / 1000)} s prevents the reuse of`;
     const size = `${Math.ceil(pinnedBytes / 2 ** 20)} MB`;
-    const pinned = pinnedBytes < PINNED_BYTES_TOLD ? "" : `${held} ${size}: end it, or `;
+    const pinned = pinnedBytes < PINNED_BYTES_REPORTED_MIN ? "" : `${held} ${size}: end it, or `;
     const advice = `${pinned}${remedy} or enlarge the disk`;
     return new CronosError("DISK_FULL", `${state}; ${advice}`, options);
   }
 
-  #lookLater(): void {
+  #scheduleCheck(): void {
     this.#timer?.cancel();
     if (this.#closed) return;
-    this.#timer = this.#options.clock.after(LOOK_FULL_MS, () => void this.look());
+    this.#timer = this.#options.clock.after(FULL_CHECK_INTERVAL_MS, () => void this.look());
   }
 }

@@ -141,10 +141,10 @@ export class Flusher {
     if (failure.code === "DISK_FULL") return;
     const now = this.#options.clock.monotonic();
     this.#failingSince ??= now;
-    if (now - this.#failingSince >= FAILING_MS_MAX) this.#become(failure);
+    if (now - this.#failingSince >= FAILING_MS_MAX) this.#setCause(failure);
   }
 
-  #become(cause: CronosError | undefined): void {
+  #setCause(cause: CronosError | undefined): void {
     const isNew = (cause === undefined) !== (this.#cause === undefined);
     this.#cause = cause;
     if (isNew) this.#options.onCause?.();
@@ -171,7 +171,7 @@ export class Flusher {
     onProgress?.();
     if (applied === before) return false;
     this.#failingSince = undefined;
-    this.#become(undefined);
+    this.#setCause(undefined);
     onFlush?.(clock.monotonic() - start);
     await log.trim(await this.#firstNeeded(applied));
     return true;

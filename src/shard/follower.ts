@@ -11,7 +11,7 @@ import type { LogRecord } from "../log/log.ts";
 import { decodeMutations } from "../log/mutation-codec.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
-import { hasRoomForRows } from "./disk-reserve.ts";
+import { hasSpaceForRows } from "./disk-reserve.ts";
 import type { DiskSpace } from "./disk-reserve.ts";
 import { Flusher } from "./flusher.ts";
 import type { Replica } from "./replica.ts";
@@ -19,7 +19,7 @@ import type { Replica } from "./replica.ts";
 /** Records are not applied while this many frozen memtables are waiting to be flushed. */
 const FROZEN_MAX = 2;
 /** The polling interval while memory is full and flushes are failing. */
-const ROOM_AGAIN_MS = 250;
+const CAPACITY_POLL_MS = 250;
 
 export interface FollowerOptions {
   readonly replica: Replica;
@@ -42,9 +42,9 @@ export class Follower {
     this.#flusher = new Flusher({
       ...options,
       store: replica.store,
-      log: { sync: async () => history?.save(), trim: async () => {}, stats: neverAsked },
+      log: { sync: async () => history?.save(), trim: async () => {}, stats: throwNoLog },
       durableIndex: () => replica.index,
-      hasRoom: (rowBytes) => hasRoomForRows({ ...options, base: replica.base }, rowBytes),
+      hasRoom: (rowBytes) => hasSpaceForRows({ ...options, base: replica.base }, rowBytes),
       heldBytesMax: () => undefined,
     });
   }
@@ -92,7 +92,7 @@ export class Follower {
 
   /** Returns a promise to await before the next record if flushing cannot keep up. */
   room(): Promise<void> | undefined {
-    return this.#hasRoom ? undefined : this.#waitForRoom();
+    return this.#hasCapacity ? undefined : this.#waitForCapacity();
   }
 
   /** Writes all rows to the base tree. Throws if that fails, in which case no rows are lost. */
@@ -113,16 +113,16 @@ export class Follower {
     await this.#flusher.close();
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     return this.#isClosed || this.#options.replica.store.frozenCount < FROZEN_MAX;
   }
 
-  async #waitForRoom(): Promise<void> {
+  async #waitForCapacity(): Promise<void> {
     const { clock } = this.#options;
     for (;;) {
       await this.#flusher.idle();
-      if (this.#hasRoom) return;
-      await new Promise<void>((resolve) => void clock.after(ROOM_AGAIN_MS, resolve));
+      if (this.#hasCapacity) return;
+      await new Promise<void>((resolve) => void clock.after(CAPACITY_POLL_MS, resolve));
     }
   }
 }
@@ -131,6 +131,6 @@ export class Follower {
  * The flusher reads log statistics only if the log is held or retained, which a follower never
  * does.
  */
-function neverAsked(): never {
+function throwNoLog(): never {
   throw new CronosError("INTERNAL", "A follower has no log of its own");
 }

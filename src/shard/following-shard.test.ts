@@ -4,12 +4,12 @@ import { bytes, hasCode, openTestShard, rowsOf, text } from "../../test/support/
 import { logIndex } from "../base/ids.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { MemoryTreeStorage, openMemoryTree } from "../store/memory/memory-tree.ts";
-import { FollowedLog, FollowingShard } from "./following-shard.ts";
+import { FollowerLog, FollowerShard } from "./following-shard.ts";
 import { Follower } from "./follower.ts";
 import { openReplica } from "./replica.ts";
 import type { Transaction } from "./transaction.ts";
 
-test("FollowingShard serves the same state until it is refreshed, even across flushes", async () => {
+test("FollowerShard serves the same state until it is refreshed, even across flushes", async () => {
   const clock = new SimulatedClock();
   const { shard, log } = await openTestShard({}, { clock });
   const replica = openReplica(openMemoryTree(new MemoryTreeStorage()), 2_000);
@@ -24,7 +24,7 @@ test("FollowingShard serves the same state until it is refreshed, even across fl
     }
   };
   await write("1");
-  const following = FollowingShard.follow(follower, clock);
+  const following = FollowerShard.follow(follower, clock);
   const { tip } = following;
   const seen: string[] = [];
   following.attach({ rebuild: (view) => void seen.push(text(view.get("k1"))) });
@@ -46,7 +46,7 @@ test("FollowingShard serves the same state until it is refreshed, even across fl
   await clock.advance(100);
   following.refresh();
   assert.equal(text(tip.get("k1")), "6");
-  assert.equal((await new FollowedLog(follower).stats()).headIndex, shard.durableIndex);
+  assert.equal((await new FollowerLog(follower).stats()).headIndex, shard.durableIndex);
 
   assert.equal(
     following.run((tx) => text(tx.get("k1"))),

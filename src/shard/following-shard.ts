@@ -31,7 +31,7 @@ const REFRESH_COST_FACTOR = 20;
 const OPERATION_BYTES_MAX = 32 * 1024 * 1024;
 
 /** The rows that a follower has replicated. */
-export interface FollowedRows {
+export interface FollowerRows {
   /** The index of the newest record that the rows include. */
   readonly index: LogIndex;
   /** True if the node has no readable rows yet. */
@@ -40,8 +40,8 @@ export interface FollowedRows {
   snapshot(): Snapshot;
 }
 
-export class FollowingShard extends Shard {
-  readonly #rows: FollowedRows;
+export class FollowerShard extends Shard {
+  readonly #rows: FollowerRows;
   readonly #time: Clock;
   readonly #models: DerivedState[] = [];
   /** A stable object that always reads from the current snapshot. */
@@ -51,11 +51,11 @@ export class FollowingShard extends Shard {
   };
   readonly #reading = new Operation(this.#view, OPERATION_BYTES_MAX, neverStamped);
   readonly #arena = new MutationArena();
-  #state: SharedState;
+  #state: SharedSnapshot;
   #index: LogIndex;
   #refreshNotBefore = 0;
 
-  private constructor(rows: FollowedRows, clock: Clock) {
+  private constructor(rows: FollowerRows, clock: Clock) {
     const base = openMemoryTree(new MemoryTreeStorage());
     const log = new MemoryLog();
     // The base class gets an empty store and log, which are never used.
@@ -64,11 +64,11 @@ export class FollowingShard extends Shard {
     this.#rows = rows;
     this.#time = clock;
     this.#index = rows.index;
-    this.#state = new SharedState(rows.snapshot());
+    this.#state = new SharedSnapshot(rows.snapshot());
   }
 
-  static follow(rows: FollowedRows, clock: Clock): FollowingShard {
-    return new FollowingShard(rows, clock);
+  static follow(rows: FollowerRows, clock: Clock): FollowerShard {
+    return new FollowerShard(rows, clock);
   }
 
   /** Advances to the newest applied record. Refreshes are rate-limited unless `isUrgent` is set. */
@@ -77,7 +77,7 @@ export class FollowingShard extends Shard {
     if (this.#index === this.#rows.index || (now < this.#refreshNotBefore && !isUrgent)) return;
     const before = this.#state;
     this.#index = this.#rows.index;
-    this.#state = new SharedState(this.#rows.snapshot());
+    this.#state = new SharedSnapshot(this.#rows.snapshot());
     before.release();
     for (const model of this.#models) model.rebuild(this.#view);
     const tookMs = this.#time.monotonic() - now;
@@ -125,12 +125,12 @@ export class FollowingShard extends Shard {
     try {
       result = operation(tx);
       tx.checkEnd();
-      tx.peek(refusing);
+      tx.peek(rejectingSink);
     } catch (error) {
       tx.undo();
       throw error;
     }
-    tx.finish(refusing);
+    tx.finish(rejectingSink);
     for (const hook of [...tx.takeAppliedHooks(), ...tx.takeDurableHooks()]) hook();
     return result;
   }
@@ -144,7 +144,7 @@ export class FollowingShard extends Shard {
   }
 
   override begin(): never {
-    throw followsError();
+    throw followerError();
   }
 
   override snapshot(): Snapshot {
@@ -160,10 +160,10 @@ export class FollowingShard extends Shard {
 }
 
 /** An empty placeholder log whose statistics report the follower's newest record. */
-export class FollowedLog extends MemoryLog {
-  readonly #rows: Pick<FollowedRows, "index">;
+export class FollowerLog extends MemoryLog {
+  readonly #rows: Pick<FollowerRows, "index">;
 
-  constructor(rows: Pick<FollowedRows, "index">) {
+  constructor(rows: Pick<FollowerRows, "index">) {
     super();
     this.#rows = rows;
   }
@@ -174,7 +174,7 @@ export class FollowedLog extends MemoryLog {
 }
 
 /** A reference-counted snapshot. */
-class SharedState implements ReadView {
+class SharedSnapshot implements ReadView {
   readonly #snapshot: Snapshot;
   #holders = 1;
 
@@ -208,20 +208,20 @@ class SharedState implements ReadView {
   }
 }
 
-const refusing: WriteSink = {
+const rejectingSink: WriteSink = {
   put: neverWritten,
   delete: neverWritten,
   deleteRange: neverWritten,
 };
 
 function neverWritten(): never {
-  throw followsError();
+  throw followerError();
 }
 
 function neverStamped(): never {
-  throw followsError();
+  throw followerError();
 }
 
-export function followsError(): CronosError {
+export function followerError(): CronosError {
   return new CronosError("UNAVAILABLE", "This node is a follower: only the leader can do this");
 }

@@ -24,12 +24,12 @@ import { untraced } from "../ports/tracing.ts";
 import { BatchSpans } from "./batch-spans.ts";
 import type { WaitingSpan } from "./batch-spans.ts";
 import { Batch } from "./batch.ts";
-import type { Seal } from "./batch.ts";
+import type { BatchSeal } from "./batch.ts";
 
 /** A batch of this size is worth its own write, so it is sealed even while others are in flight. */
 const SEAL_BYTES = 256 * 1024;
-/** Callers must wait when SEALED_ROOM records are pending, and are rejected at SEALED_MAX. */
-const SEALED_ROOM = 1024;
+/** Callers must wait when SEALED_SOFT_MAX records are pending, and are rejected at SEALED_MAX. */
+const SEALED_SOFT_MAX = 1024;
 const SEALED_MAX = 4096;
 
 /** Callbacks for the life cycle of a batch, in the order in which they are called. */
@@ -38,9 +38,9 @@ export interface BatchEvents {
    * Called when a batch is sealed. Marks the store's newest state as the state after record
    * `index`.
    */
-  seal(index: LogIndex, batch: Batch): Seal;
+  seal(index: LogIndex, batch: Batch): BatchSeal;
   /** Called when the record is durable, before its hooks run and its callers resume. */
-  durable(seal: Seal): void;
+  durable(seal: BatchSeal): void;
   /**
    * Called when an append has failed and all pending batches are lost, before their callers resume.
    */
@@ -67,9 +67,9 @@ export class GroupCommit {
   readonly #log: Log;
   readonly #events: BatchEvents;
   #open = new Batch(new MutationArena());
-  /** The sealed batches, oldest first. The first `#atLog` of them are in flight. */
+  /** The sealed batches, oldest first. The first `#inFlight` of them are in flight. */
   readonly #sealed: Batch[] = [];
-  #atLog = 0;
+  #inFlight = 0;
   #tipIndex: LogIndex;
   #sealScheduled = false;
   #written = 0;
@@ -122,12 +122,12 @@ export class GroupCommit {
 
   /** Returns a promise to await before the next operation if the log cannot keep up. */
   room(): Promise<void> | undefined {
-    return this.#hasRoom(SEALED_ROOM) ? undefined : this.#waitForRoom();
+    return this.#hasCapacity(SEALED_SOFT_MAX) ? undefined : this.#waitForCapacity();
   }
 
   /** Ensures that one more operation fits into the open batch, or throws OVERLOADED. */
   makeRoom(): void {
-    if (!this.#hasRoom(SEALED_MAX)) {
+    if (!this.#hasCapacity(SEALED_MAX)) {
       throw new CronosError(
         "OVERLOADED",
         `Writes must wait for the log: ${this.#sealed.length} records are being written`,
@@ -173,7 +173,7 @@ export class GroupCommit {
     while (this.#sealed.length > 0) await this.#sealed.at(-1)?.settled.catch(() => {});
   }
 
-  #hasRoom(sealedMax: number): boolean {
+  #hasCapacity(sealedMax: number): boolean {
     if (this.#sealed.length >= sealedMax) return false;
     return (
       this.#open.arena.byteLength <= this.#openBytesMax ||
@@ -181,8 +181,8 @@ export class GroupCommit {
     );
   }
 
-  async #waitForRoom(): Promise<void> {
-    while (!this.#hasRoom(SEALED_ROOM)) {
+  async #waitForCapacity(): Promise<void> {
+    while (!this.#hasCapacity(SEALED_SOFT_MAX)) {
       // Wait for half of the queue. Waking every waiter after each record would cost more than
       // writing the records.
       await this.#sealed[this.#sealed.length >>> 1]?.settled.catch(() => {});
@@ -196,8 +196,8 @@ export class GroupCommit {
   }
 
   #appendWaiting(): void {
-    while (this.#atLog < this.#sealed.length && this.#atLog < this.#log.inFlightMax) {
-      const batch = this.#sealed[this.#atLog++] as Batch;
+    while (this.#inFlight < this.#sealed.length && this.#inFlight < this.#log.inFlightMax) {
+      const batch = this.#sealed[this.#inFlight++] as Batch;
       untraced(() => this.#append(batch))();
     }
   }
@@ -240,7 +240,7 @@ export class GroupCommit {
       if (oldest?.appended === undefined) break;
       if (oldest.appended !== "durable") return this.#lose(oldest.appended);
       this.#sealed.shift();
-      this.#atLog--;
+      this.#inFlight--;
       this.#events.durable(sealOf(oldest));
       oldest.becomeDurable();
     }
@@ -251,14 +251,14 @@ export class GroupCommit {
   #lose(cause: CronosError): void {
     const lost = [...this.#sealed.splice(0), this.#open];
     this.#open = new Batch(new MutationArena());
-    this.#atLog = 0;
+    this.#inFlight = 0;
     this.#tipIndex = logIndex(sealOf(lost[0] as Batch).index - 1);
     for (const batch of lost) batch.becomeLost(cause);
     this.#events.lost(cause);
   }
 }
 
-function sealOf(batch: Batch): Seal {
+function sealOf(batch: Batch): BatchSeal {
   assert(batch.seal !== undefined, "A batch on its way to the log must be sealed");
   return batch.seal;
 }

@@ -20,7 +20,7 @@ import type { RangeOptions, ReadView, Row, Snapshot, TreeSnapshot } from "../sto
  */
 export const PINNED_BYTES_MAX = 1024 * 1024 * 1024;
 
-export interface HeldStats {
+export interface HeldSnapshotStats {
   /** The age of the oldest snapshot. */
   readonly ageMs: number;
   /** The largest number of bytes that any one snapshot pins. */
@@ -61,7 +61,7 @@ export class HeldSnapshots {
     return snapshot;
   }
 
-  get stats(): HeldStats {
+  get stats(): HeldSnapshotStats {
     const [oldest] = this.#held;
     return {
       ageMs: oldest === undefined ? 0 : this.#ageOf(oldest),
@@ -82,7 +82,7 @@ export class HeldSnapshots {
   endLargest(state: string): boolean {
     const largest = this.#largest();
     if (largest === undefined) return false;
-    const why = this.#whyEnded(largest, state);
+    const why = this.#abortError(largest, state);
     largest.end(why);
     this.#options.onEnded?.(why);
     return true;
@@ -104,7 +104,7 @@ export class HeldSnapshots {
     return Math.floor(this.#options.clock.monotonic() - takenAt);
   }
 
-  #whyEnded(snapshot: HeldSnapshot, state: string): CronosError {
+  #abortError(snapshot: HeldSnapshot, state: string): CronosError {
     const { pinnedBytes, isOfTransaction } = snapshot;
     const ageMs = this.#ageOf(snapshot);
     const age = Math.ceil(ageMs / 1000);

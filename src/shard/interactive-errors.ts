@@ -5,12 +5,12 @@
 import { CronosError } from "../base/errors.ts";
 
 /** These errors are created once, because a stack trace costs more than a small transaction. */
-export const endings = {
+export const transactionEndedErrors = {
   committed: new CronosError("CLOSED", "Transaction was ended by commit()"),
   rolledBack: new CronosError("CLOSED", "Transaction was rolled back"),
 } as const;
 
-export function idleError(timeoutMs: number): CronosError {
+export function idleTimeoutError(timeoutMs: number): CronosError {
   const time = `${timeoutMs / 1_000} s`;
   return new CronosError(
     "TIMEOUT",
@@ -20,11 +20,11 @@ export function idleError(timeoutMs: number): CronosError {
 }
 
 /** Returns a placeholder with the length of a commit stamp. */
-export function anyStamp(): Uint8Array {
+export function placeholderStamp(): Uint8Array {
   return new Uint8Array(10);
 }
 
-export function unknownStamp(): never {
+export function throwUnknownStamp(): never {
   throw new CronosError(
     "INVALID_ARGUMENT",
     "Stamped value cannot be read by its own transaction: it is known at commit",

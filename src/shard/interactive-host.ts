@@ -1,8 +1,8 @@
 /** The options of an interactive transaction, and the interface through which it uses its shard. */
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
-import type { ReadsHost } from "./transaction-reads.ts";
+import type { TransactionReadsHost } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
-import type { Turn, Turns } from "./turns.ts";
+import type { RetryPriority, RetryPriorities } from "./turns.ts";
 
 export interface InteractiveOptions {
   readonly bytesMax?: number;
@@ -12,14 +12,14 @@ export interface InteractiveOptions {
   /** The number of rows that moveOn() compares before it yields to the event loop. */
   readonly stepRows?: number;
   /** The retry priority from a failed earlier attempt. It is released when the transaction ends. */
-  readonly turn?: Turn | undefined;
+  readonly turn?: RetryPriority | undefined;
 }
 
 /**
  * The position of a commit: the index of its record, and its stamp (see Merge), which orders it
  * within the record.
  */
-export interface CommitPlace {
+export interface CommitPosition {
   readonly version: LogIndex;
   readonly stamp: Uint8Array;
 }
@@ -28,15 +28,15 @@ export interface CommitPlace {
 export type CommitRunner = <T>(operation: (tx: Transaction) => T) => Promise<T>;
 
 /** The services that a shard provides to an interactive transaction. */
-export interface InteractiveHost extends ReadsHost {
-  readonly turns: Turns;
+export interface InteractiveHost extends TransactionReadsHost {
+  readonly turns: RetryPriorities;
   /** The shard time at which the transaction began. */
   readonly now: ShardTimeMs;
   /** The maximum number of bytes that one operation, such as a commit, may write. */
   readonly writtenBytesMax: number;
   readonly execute: CommitRunner;
   /** Returns the position in the log that the running operation's writes will have. */
-  place(): CommitPlace;
+  place(): CommitPosition;
   /** Called once, when the transaction has ended. */
   ended(): void;
 }

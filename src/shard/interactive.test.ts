@@ -16,7 +16,7 @@ import { MemoryLog } from "../log/memory/memory-log.ts";
 import type { RangeOptions, TreeSnapshot } from "../store/base-tree.ts";
 import { openMemoryTree } from "../store/memory/memory-tree.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
-import type { Merge, Transaction } from "./transaction.ts";
+import type { MergeFunction, Transaction } from "./transaction.ts";
 
 type Writer = Pick<Transaction, "put" | "delete" | "deleteRange">;
 
@@ -457,7 +457,7 @@ test("InteractiveTransaction refuses the write that would make it too large", as
   };
   assert.throws(write, /TOO_LARGE|must write at most 4000 bytes/);
   assert.equal(count, 3);
-  const append: Merge = (old) => Buffer.concat([old ?? value, value]);
+  const append: MergeFunction = (old) => Buffer.concat([old ?? value, value]);
   assert.throws(() => transaction.modify("k0", append), hasCode("TOO_LARGE"));
   const later = (): void => transaction.atCommit((tx) => tx.put("later", value), 1000);
   assert.throws(later, hasCode("TOO_LARGE"));

@@ -23,24 +23,24 @@ import type { CronosError } from "../base/errors.ts";
 import type { LogIndex, ShardTimeMs } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
-import type { Pending } from "./batch.ts";
+import type { PendingWrites } from "./batch.ts";
 import { IdleTimer } from "./idle-timer.ts";
-import { endings, idleError } from "./interactive-errors.ts";
+import { transactionEndedErrors, idleTimeoutError } from "./interactive-errors.ts";
 import type {
-  CommitPlace,
+  CommitPosition,
   CommitRunner,
   InteractiveHost,
   InteractiveOptions,
 } from "./interactive-host.ts";
-import { isBug } from "./operation.ts";
+import { isInternalError } from "./operation.ts";
 import { TransactionHooks } from "./transaction-hooks.ts";
 import type { Hook } from "./transaction-hooks.ts";
-import { lostReads, TransactionReads } from "./transaction-reads.ts";
+import { lostReadsError, TransactionReads } from "./transaction-reads.ts";
 import { TransactionRows } from "./transaction-rows.ts";
 import { TransactionSize, WRITE_OVERHEAD_BYTES } from "./transaction-size.ts";
-import type { Assumption, Merge, Query, Transaction } from "./transaction.ts";
-import { Area, TURNS_AWAITED_MAX } from "./turns.ts";
-import type { Footprint, Turn } from "./turns.ts";
+import type { RowAssumption, MergeFunction, TrackedQuery, Transaction } from "./transaction.ts";
+import { KeyRangeSet, PRIORITIES_AWAITED_MAX } from "./turns.ts";
+import type { TransactionFootprint, RetryPriority } from "./turns.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
 /** The default memory limit for the buffered writes and the read set together, in bytes. */
@@ -72,13 +72,13 @@ export class InteractiveTransaction implements Transaction {
   readonly #host: InteractiveHost;
   readonly #reads: TransactionReads;
   readonly #size: TransactionSize;
-  readonly #turn: Turn | undefined;
+  readonly #priority: RetryPriority | undefined;
   readonly #rows: TransactionRows;
   readonly #hooks = new TransactionHooks();
   readonly #begunAt: number;
   readonly #idle: IdleTimer;
   #ended: CronosError | undefined;
-  #failed: Footprint | undefined;
+  #failed: TransactionFootprint | undefined;
 
   constructor(host: InteractiveHost, options: InteractiveOptions = {}) {
     this.#host = host;
@@ -98,11 +98,11 @@ export class InteractiveTransaction implements Transaction {
       settings: this,
       use: () => this.#use(),
     });
-    this.#turn = options.turn;
+    this.#priority = options.turn;
     this.#begunAt = host.clock.monotonic();
     const idleTimeoutMs = options.idleTimeoutMs ?? IDLE_TIMEOUT_MS;
     this.#idle = new IdleTimer(host.clock, idleTimeoutMs, () => {
-      this.end(idleError(idleTimeoutMs));
+      this.end(idleTimeoutError(idleTimeoutMs));
       options.onTimeout?.(idleTimeoutMs);
     });
   }
@@ -119,7 +119,7 @@ export class InteractiveTransaction implements Transaction {
 
   /** Whether the transaction is exclusive, which blocks all other writes. */
   get holdsWrites(): boolean {
-    return this.#turn !== undefined && this.#host.turns.exclusive === this.#turn;
+    return this.#priority !== undefined && this.#host.turns.exclusive === this.#priority;
   }
 
   /** The size of the buffered writes and the read set in bytes, as counted against the limit. */
@@ -138,7 +138,7 @@ export class InteractiveTransaction implements Transaction {
   /**
    * The writes in the snapshot that were not durable when it was taken. commit() waits for them.
    */
-  get pending(): Pending | undefined {
+  get pending(): PendingWrites | undefined {
     return this.#reads.seen.pending;
   }
 
@@ -155,13 +155,13 @@ export class InteractiveTransaction implements Transaction {
    * The keys that the transaction read and wrote, if it had a conflict. Its retry gets priority on
    * them.
    */
-  get failed(): Footprint | undefined {
+  get failed(): TransactionFootprint | undefined {
     return this.#failed;
   }
 
   /** The retry that this commit must wait for. It is undefined if the commit would fail anyway. */
-  get turnInTheWay(): Turn | undefined {
-    const turn = this.#host.turns.inTheWay(() => this.#written(), this.#turn);
+  get turnInTheWay(): RetryPriority | undefined {
+    const turn = this.#host.turns.inTheWay(() => this.#written(), this.#priority);
     return turn === undefined || this.#reads.hasConflict ? undefined : turn;
   }
 
@@ -190,11 +190,11 @@ export class InteractiveTransaction implements Transaction {
     return this.#rows.get(key);
   }
 
-  assume(key: Key, assumption: Assumption): void {
+  assume(key: Key, assumption: RowAssumption): void {
     this.#rows.assume(key, assumption);
   }
 
-  readonly forQuery = (query: Query): ReadView => this.#rows.forQuery(query);
+  readonly forQuery = (query: TrackedQuery): ReadView => this.#rows.forQuery(query);
 
   /** Returns whether another transaction has written the row since this transaction's snapshot. */
   isOutdated(key: Key): boolean {
@@ -240,7 +240,7 @@ export class InteractiveTransaction implements Transaction {
     this.#rows.deleteRange(start, end);
   }
 
-  modify(key: Key, merge: Merge, heldBytes = 0): void {
+  modify(key: Key, merge: MergeFunction, heldBytes = 0): void {
     this.#rows.modify(key, merge, heldBytes);
   }
 
@@ -267,7 +267,7 @@ export class InteractiveTransaction implements Transaction {
     try {
       return run();
     } catch (error) {
-      if (isBug(error)) this.end(toCronosError(error));
+      if (isInternalError(error)) this.end(toCronosError(error));
       if (this.#ended === undefined) rollBack();
       throw error;
     } finally {
@@ -347,9 +347,9 @@ export class InteractiveTransaction implements Transaction {
    * If `through` is given, it runs the commit. The reads are then checked even without writes, and
    * the commit does not wait for retries with priority.
    */
-  async commit(through?: CommitRunner): Promise<CommitPlace | undefined> {
+  async commit(through?: CommitRunner): Promise<CommitPosition | undefined> {
     this.#use();
-    this.#ended = endings.committed;
+    this.#ended = transactionEndedErrors.committed;
     this.#reads.stay();
     if (!this.hasWrites && through === undefined) {
       const { pending } = this;
@@ -361,7 +361,7 @@ export class InteractiveTransaction implements Transaction {
     let isApplied = false;
     try {
       if (this.#reads.isTooOld) await this.#reads.catchUp();
-      for (let left = through === undefined ? TURNS_AWAITED_MAX : 0; left > 0; left--) {
+      for (let left = through === undefined ? PRIORITIES_AWAITED_MAX : 0; left > 0; left--) {
         const turn = this.turnInTheWay;
         if (turn === undefined) break;
         await turn.ended;
@@ -369,7 +369,7 @@ export class InteractiveTransaction implements Transaction {
       return await (through ?? this.#host.execute)((tx) => {
         tx.onApplied(() => {
           isApplied = true;
-          this.#turn?.end();
+          this.#priority?.end();
         });
         this.#apply(tx);
         return this.#host.place();
@@ -397,7 +397,7 @@ export class InteractiveTransaction implements Transaction {
 
   /** Discards the writes. Does nothing if the transaction has already ended. */
   rollback(): void {
-    this.end(endings.rolledBack);
+    this.end(transactionEndedErrors.rolledBack);
   }
 
   /**
@@ -411,12 +411,12 @@ export class InteractiveTransaction implements Transaction {
     this.#hooks.runUndone();
   }
 
-  async #awaitDurable(pending: Pending): Promise<void> {
+  async #awaitDurable(pending: PendingWrites): Promise<void> {
     try {
       await pending.settled;
     } catch (cause) {
       this.#hooks.runUndone();
-      throw lostReads(cause);
+      throw lostReadsError(cause);
     }
   }
 
@@ -428,8 +428,8 @@ export class InteractiveTransaction implements Transaction {
     this.#hooks.applyTo(tx);
   }
 
-  #written(): Area {
-    const writes = new Area();
+  #written(): KeyRangeSet {
+    const writes = new KeyRangeSet();
     this.#rows.reportWrites(writes);
     return writes;
   }
@@ -437,14 +437,14 @@ export class InteractiveTransaction implements Transaction {
   #use(): void {
     if (this.#ended !== undefined) throw this.#ended;
     this.#idle.reset();
-    if (this.#turn !== undefined) this.#host.turns.used(this.#turn);
+    if (this.#priority !== undefined) this.#host.turns.used(this.#priority);
   }
 
   #release(): void {
     this.#idle.cancel();
     this.#rows.clear();
     this.#reads.release();
-    this.#turn?.end();
+    this.#priority?.end();
     this.#host.ended();
   }
 }

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CLOSING_MS, LongWrites } from "./long-writes.ts";
+import { CLOSE_GRACE_MS, LongWrites } from "./long-writes.ts";
 
 test("a long write gets a grace period when the database is closed", async () => {
   let now = 0;
   const writes = new LongWrites({ monotonic: () => now });
   let end = (): void => {};
   const writing = writes.run(() => new Promise<void>((resolve) => (end = resolve)));
-  now = 10 * CLOSING_MS;
+  now = 10 * CLOSE_GRACE_MS;
   writes.checkTime();
   const closed = writes.close();
-  now += CLOSING_MS - 1;
+  now += CLOSE_GRACE_MS - 1;
   writes.checkTime();
   now++;
   assert.throws(() => writes.checkTime(), { code: "CLOSED" });

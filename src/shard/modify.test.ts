@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bytes, hasCode, openTestShard, rowsOf, text } from "../../test/support/test-shard.ts";
 import { isCronosError } from "../base/errors.ts";
-import type { Merge, Transaction } from "./transaction.ts";
+import type { MergeFunction, Transaction } from "./transaction.ts";
 
 const appended =
-  (tail: string): Merge =>
+  (tail: string): MergeFunction =>
   (before) =>
     bytes((before === undefined ? "" : text(before)) + tail);
-const removed: Merge = () => undefined;
-const stamped: Merge = (_, stamp) => stamp();
+const removed: MergeFunction = () => undefined;
+const stamped: MergeFunction = (_, stamp) => stamp();
 
 test("modify() in an operation is visible at once, and can remove the row", async () => {
   const { shard } = await openTestShard();

@@ -12,15 +12,15 @@ import type { GroupCommit } from "./group-commit.ts";
 import type { HeldSnapshots } from "./held-snapshots.ts";
 import { InteractiveTransaction } from "./interactive.ts";
 import type { InteractiveOptions } from "./interactive-host.ts";
-import { lostReads } from "./transaction-reads.ts";
-import type { SeenState } from "./transaction-reads.ts";
+import { lostReadsError } from "./transaction-reads.ts";
+import type { TransactionSnapshot } from "./transaction-reads.ts";
 import type { Transaction } from "./transaction.ts";
-import type { Turn, Turns } from "./turns.ts";
+import type { RetryPriority, RetryPriorities } from "./turns.ts";
 
 /** The maximum number of interactive transactions that are open at once. */
 const OPEN_MAX = 1024;
 /** Snapshots younger than this are not replaced, because most transactions finish sooner. */
-const MOVE_ON_MS = 2000;
+const ADVANCE_AFTER_MS = 2000;
 
 export interface OpenTransactionsHost {
   readonly store: Store;
@@ -28,12 +28,15 @@ export interface OpenTransactionsHost {
   readonly stamp: () => Uint8Array;
   readonly snapshots: HeldSnapshots;
   readonly clock: Clock;
-  readonly turns: Turns;
+  readonly turns: RetryPriorities;
   readonly now: () => ShardTimeMs;
   /** Throws CLOSED if the shard is closing, after which snapshots cannot be read. */
   readonly checkOpen: () => void;
   /** Runs the commit of a transaction, which may have a retry priority. */
-  readonly execute: <T>(operation: (tx: Transaction) => T, turn: Turn | undefined) => Promise<T>;
+  readonly execute: <T>(
+    operation: (tx: Transaction) => T,
+    turn: RetryPriority | undefined,
+  ) => Promise<T>;
 }
 
 export class OpenTransactions {
@@ -72,7 +75,7 @@ export class OpenTransactions {
         turns,
         now: now(),
         tip: store.tip,
-        see: (onEnd) => this.#see(onEnd),
+        see: (onEnd) => this.#takeSnapshot(onEnd),
         writtenBytesMax: commits.operationBytesMax,
         place: () => ({ version: commits.nextIndex, stamp: this.#host.stamp() }),
         execute: (operation) => execute(operation, options.turn),
@@ -93,12 +96,12 @@ export class OpenTransactions {
   /** Rolls back the transactions whose snapshots include writes that a failed append has lost. */
   lost(cause: CronosError): void {
     for (const transaction of this.#open) {
-      if (transaction.pending?.state === "lost") transaction.end(lostReads(cause));
+      if (transaction.pending?.state === "lost") transaction.end(lostReadsError(cause));
     }
   }
 
   /** Moves the transactions to the newest state where possible, one after another. */
-  moveOn(leastAgeMs = MOVE_ON_MS): Promise<void> {
+  moveOn(leastAgeMs = ADVANCE_AFTER_MS): Promise<void> {
     this.#moving ??= this.#moveAll(leastAgeMs).finally(() => {
       this.#moving = undefined;
     });
@@ -113,7 +116,7 @@ export class OpenTransactions {
   }
 
   /** Takes a snapshot of the tip and starts tracking later writes. */
-  #see(onEnd: (why: CronosError) => void): SeenState {
+  #takeSnapshot(onEnd: (why: CronosError) => void): TransactionSnapshot {
     const { store, commits, snapshots, clock, checkOpen } = this.#host;
     checkOpen();
     const snapshot = snapshots.hold(store.snapshot(store.mark()), onEnd);

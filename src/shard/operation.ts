@@ -15,7 +15,7 @@ import type { Mark, MutationArena } from "../log/mutation-arena.ts";
 import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
 import { freesSpace } from "./frees-space.ts";
-import type { Merge, Transaction } from "./transaction.ts";
+import type { MergeFunction, Transaction } from "./transaction.ts";
 import type { WriteSink } from "./write-overlay.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 
@@ -121,7 +121,7 @@ export class Operation implements Transaction {
     try {
       return run();
     } catch (error) {
-      if (isBug(error)) this.fail(error);
+      if (isInternalError(error)) this.fail(error);
       arena.rewind(mark);
       this.#overlay.truncate(writes);
       this.#applied?.splice(applied);
@@ -186,7 +186,7 @@ export class Operation implements Transaction {
     run(this);
   }
 
-  modify(key: Key, merge: Merge): void {
+  modify(key: Key, merge: MergeFunction): void {
     const before = this.get(key);
     const after = merge(before, this.#stamp);
     if (after === before) return;
@@ -226,7 +226,7 @@ export class Operation implements Transaction {
     const arena = this.#running();
     const after = arena.byteLength - this.#startBytes + bytes + mutationOverheadMax;
     // The negation also rejects NaN, from a value without a length, which would corrupt the batch.
-    if (!(after <= this.#bytesMax)) throw badWrite(after, this.#bytesMax);
+    if (!(after <= this.#bytesMax)) throw invalidWriteError(after, this.#bytesMax);
     return arena;
   }
 }
@@ -234,7 +234,7 @@ export class Operation implements Transaction {
 /**
  * Returns the error for a write that brings a transaction to `bytes`, which is too large or NaN.
  */
-export function badWrite(bytes: number, bytesMax: number): CronosError {
+export function invalidWriteError(bytes: number, bytesMax: number): CronosError {
   if (Number.isNaN(bytes)) {
     return new CronosError("INVALID_ARGUMENT", "Value must be bytes: it has no length");
   }
@@ -247,6 +247,6 @@ export function badWrite(bytes: number, bytesMax: number): CronosError {
 }
 
 /** Returns whether the error is internal, in which case the in-memory state cannot be trusted. */
-export function isBug(error: unknown): boolean {
+export function isInternalError(error: unknown): boolean {
   return error instanceof AssertionError || (isCronosError(error) && error.kind === "internal");
 }

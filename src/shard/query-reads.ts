@@ -5,8 +5,8 @@
  */
 import type { Key } from "../base/key.ts";
 import { getOrCreate } from "../base/maps.ts";
-import type { Conflict, KeyRange, ReadSet, WriteTest } from "./commit-history.ts";
-import type { Query, QueryStates } from "./transaction.ts";
+import type { Conflict, KeyRange, ReadSet, ConflictFilter } from "./commit-history.ts";
+import type { TrackedQuery, QueryStates } from "./transaction.ts";
 
 /**
  * The maximum number of writes that one commit tests, at a few microseconds each. Any further write
@@ -19,16 +19,16 @@ export interface QueryRows extends ReadSet {
   readonly ranges: KeyRange[];
 }
 
-type FindConflict = (reads: ReadSet, isConflict: WriteTest) => Conflict | undefined;
+type FindConflict = (reads: ReadSet, isConflict: ConflictFilter) => Conflict | undefined;
 
 export class QueryReads {
-  readonly #byQuery = new Map<Query, QueryRows>();
+  readonly #byQuery = new Map<TrackedQuery, QueryRows>();
 
-  has(query: Query): boolean {
+  has(query: TrackedQuery): boolean {
     return this.#byQuery.has(query);
   }
 
-  of(query: Query): QueryRows {
+  of(query: TrackedQuery): QueryRows {
     return getOrCreate(this.#byQuery, query, () => ({ keys: new Set(), ranges: [] }));
   }
 
@@ -39,7 +39,7 @@ export class QueryReads {
   conflict(find: FindConflict, states: QueryStates): Conflict | undefined {
     let testsLeft = TESTS_MAX;
     let arePlansOutdated = false;
-    const conflictIn = (query: Query, rows: ReadSet): Conflict | undefined => {
+    const conflictIn = (query: TrackedQuery, rows: ReadSet): Conflict | undefined => {
       return find(rows, (key) => {
         arePlansOutdated ||= query.guidesPlans === true;
         return --testsLeft < 0 || query.affects(key, states);

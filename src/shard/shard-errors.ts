@@ -1,7 +1,7 @@
 /** The errors with which a shard rejects an operation. */
 import { CronosError } from "../base/errors.ts";
 
-export function notLeading(details = {}): CronosError {
+export function notLeaderError(details = {}): CronosError {
   const text = "This node is not the leader: try another node";
   return new CronosError("UNAVAILABLE", text, { details });
 }
@@ -10,17 +10,17 @@ export function closedError(): CronosError {
   return new CronosError("CLOSED", "Database is closed");
 }
 
-export function notWritable(cause: CronosError): CronosError {
+export function notWritableError(cause: CronosError): CronosError {
   if (cause.code === "DISK_FULL") return new CronosError(cause.code, cause.message, { cause });
   return new CronosError("READ_ONLY", `Shard is read-only: ${cause.message}`, { cause });
 }
 
-export function memoryFull(bytes: number, bytesMax: number): CronosError {
+export function memoryFullError(bytes: number, bytesMax: number): CronosError {
   const state = `${bytes} bytes are in memory, at most ${bytesMax}`;
   return new CronosError("OVERLOADED", `Writes must wait for the base tree: ${state} may be`);
 }
 
-export function calledInside(): CronosError {
+export function nestedCallError(): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     "Transaction function must not call the database: use what the function is given, " +

@@ -13,7 +13,7 @@ import { assert } from "../base/assert.ts";
 import { toCronosError } from "../base/errors.ts";
 import type { CronosError } from "../base/errors.ts";
 import type { Timer } from "../ports/clock.ts";
-import { closedError, notWritable } from "./shard-errors.ts";
+import { closedError, notWritableError } from "./shard-errors.ts";
 import type { DerivedState, ShardOptions } from "./shard-options.ts";
 import type { ShardStorage } from "./shard-storage.ts";
 
@@ -80,7 +80,7 @@ export class ShardStatus {
       throw closedError();
     }
     this.#options.onRefused?.();
-    throw notWritable(cause);
+    throw notWritableError(cause);
   }
 
   /** Makes the shard read-only and starts recovery. The store must already be rolled back. */

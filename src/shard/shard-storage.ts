@@ -14,7 +14,7 @@ import { DiskReserve } from "./disk-reserve.ts";
 import { Flusher } from "./flusher.ts";
 import { HeldSnapshots } from "./held-snapshots.ts";
 import type { Replica } from "./replica.ts";
-import { memoryFull } from "./shard-errors.ts";
+import { memoryFullError } from "./shard-errors.ts";
 import type { ShardOptions } from "./shard-options.ts";
 
 /** Memory for rows, as a multiple of memtableBytesMax, above which writes are refused. */
@@ -103,7 +103,7 @@ export class ShardStorage {
     const bytes = this.memtableBytes;
     // The limit is waived on a full disk, where only a deletion can free memory.
     if (bytes > this.#memoryBytesMax && !this.isDiskFull) {
-      throw memoryFull(bytes, this.#memoryBytesMax);
+      throw memoryFullError(bytes, this.#memoryBytesMax);
     }
   }
 

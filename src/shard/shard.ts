@@ -24,8 +24,8 @@ import { recordingSpan } from "../ports/tracing.ts";
 import type { ReadView, Snapshot } from "../store/base-tree.ts";
 import type { Store } from "../store/store.ts";
 import type { WaitingSpan } from "./batch-spans.ts";
-import type { Pending, Seal } from "./batch.ts";
-import { hasRoomForRows } from "./disk-reserve.ts";
+import type { PendingWrites, BatchSeal } from "./batch.ts";
+import { hasSpaceForRows } from "./disk-reserve.ts";
 import { GroupCommit } from "./group-commit.ts";
 import type { InteractiveOptions } from "./interactive-host.ts";
 import type { InteractiveTransaction } from "./interactive.ts";
@@ -36,15 +36,15 @@ import { Operation } from "./operation.ts";
 import { replay } from "./replay.ts";
 import { openReplica } from "./replica.ts";
 import type { Replica } from "./replica.ts";
-import { calledInside, closedError, notLeading } from "./shard-errors.ts";
+import { nestedCallError, closedError, notLeaderError } from "./shard-errors.ts";
 import type { DerivedState, Leadership, ShardOptions, ShardStats } from "./shard-options.ts";
 import { ShardStatus } from "./shard-status.ts";
 import { ShardStorage } from "./shard-storage.ts";
-import { RowsLocked } from "./spread.ts";
-import type { Spread } from "./spread.ts";
-import { Stamps } from "./stamps.ts";
+import { RowsLockedError } from "./spread.ts";
+import type { CrossShardHooks } from "./spread.ts";
+import { CommitStamps } from "./stamps.ts";
 import type { Transaction } from "./transaction.ts";
-import { Turns } from "./turns.ts";
+import { RetryPriorities } from "./turns.ts";
 import { WatchedRows } from "./watched-rows.ts";
 
 /** Callers of execute() must wait while this many frozen memtables are waiting to be flushed. */
@@ -56,16 +56,16 @@ const mustWrite = { mayRead: false };
 
 export class Shard {
   /** Decides which of several conflicting transactions goes first. */
-  readonly turns: Turns;
+  readonly turns: RetryPriorities;
   readonly longWrites: LongWrites;
-  readonly stamps: Stamps;
+  readonly stamps: CommitStamps;
   readonly watched = new WatchedRows();
   /**
    * A final check of each operation before its writes are applied. It may throw to undo the
    * operation.
    */
   guard: ((operation: Operation) => void) | undefined;
-  spread: Spread | undefined;
+  spread: CrossShardHooks | undefined;
   readonly #leadership: Leadership | undefined;
   readonly #clock: Clock;
   readonly #store: Store;
@@ -83,7 +83,7 @@ export class Shard {
     const { store } = replica;
     this.#leadership = options.leadership;
     this.#clock = clock;
-    this.turns = new Turns(clock);
+    this.turns = new RetryPriorities(clock);
     this.longWrites = new LongWrites(clock);
     this.#store = store;
     this.#lastTime = log.headTime;
@@ -101,7 +101,7 @@ export class Shard {
       durable: (seal) => this.#becameDurable(seal),
       lost: (cause) => this.#lost(cause),
     });
-    this.stamps = new Stamps(this, this.#commits);
+    this.stamps = new CommitStamps(this, this.#commits);
     this.#operation = new Operation(store.tip, this.#commits.operationBytesMax, this.stamps.next);
     this.#feed = new ObserverFeed(log, () => this.#storage.durableIndex);
     this.#transactions = this.#openTransactions();
@@ -119,7 +119,10 @@ export class Shard {
       checkOpen: () => this.#status.checkOpen(),
       execute: (operation, turn) => {
         const isExclusive = turn !== undefined && turn === this.turns.exclusive;
-        return this.#executeAfter(isExclusive ? this.#storageRoom() : this.room(), operation);
+        return this.#executeAfter(
+          isExclusive ? this.#storageBackpressure() : this.room(),
+          operation,
+        );
       },
     });
   }
@@ -130,7 +133,7 @@ export class Shard {
    */
   static async open(options: ShardOptions): Promise<Shard> {
     const replica = options.replica ?? openReplica(options.base, options.memtableBytesMax);
-    await replay(options.log, replica, (rowBytes) => hasRoomForRows(options, rowBytes));
+    await replay(options.log, replica, (rowBytes) => hasSpaceForRows(options, rowBytes));
     const shard = new Shard(options, replica);
     await shard.#storage.disk?.look();
     return shard;
@@ -146,7 +149,7 @@ export class Shard {
    * leader by now, and CLOSED after close().
    */
   get current(): ReadView {
-    if (!this.isCurrent) throw notLeading();
+    if (!this.isCurrent) throw notLeaderError();
     if (this.#status.isClosed) this.#status.refuse();
     return this.#storage.durableView;
   }
@@ -217,7 +220,7 @@ export class Shard {
   run<T>(operation: (tx: Transaction) => T, { mayRead } = mustWrite): T {
     const tx = this.#operation;
     assert(!tx.running, "An operation must not start inside another one");
-    if (!this.isCurrent) throw notLeading({ wasRun: false });
+    if (!this.isCurrent) throw notLeaderError({ wasRun: false });
     const { isReadOnly } = this.#status;
     if (isReadOnly && !(mayRead && this.#status.canRunReads)) this.#status.refuse();
     const isFull = this.#storage.isDiskFull;
@@ -271,7 +274,7 @@ export class Shard {
     try {
       result = this.run(operation, { mayRead: true });
     } catch (error) {
-      if (!(error instanceof RowsLocked)) throw error;
+      if (!(error instanceof RowsLockedError)) throw error;
       return error.rerun(() => this.#executeAfter(undefined, operation));
     }
     const batch = this.#commits.newest;
@@ -284,14 +287,14 @@ export class Shard {
    * log or the base tree cannot keep up.
    */
   room(): Promise<void> | undefined {
-    if (this.#operation.running) return this.#neverInside();
+    if (this.#operation.running) return this.#failNestedWait();
     const { exclusive } = this.turns;
     if (exclusive !== undefined) return exclusive.ended.then(() => this.room());
-    return this.#storageRoom();
+    return this.#storageBackpressure();
   }
 
-  #storageRoom(): Promise<void> | undefined {
-    if (this.#store.frozenCount >= FROZEN_MAX) return this.#makesRoom();
+  #storageBackpressure(): Promise<void> | undefined {
+    if (this.#store.frozenCount >= FROZEN_MAX) return this.#waitForFlush();
     return this.#storage.disk?.room() ?? this.#commits.room();
   }
 
@@ -299,19 +302,19 @@ export class Shard {
    * Fails the running operation because it tried to start another one, which it cannot await. The
    * returned promise never settles, because an unhandled rejection would end the process.
    */
-  #neverInside(): Promise<void> {
+  #failNestedWait(): Promise<void> {
     this.refuseInside();
     return new Promise(() => {});
   }
 
   /** Makes the running operation fail, because it called the database; returns the error. */
   refuseInside(): CronosError {
-    const error = calledInside();
+    const error = nestedCallError();
     this.#operation.fail(error);
     return error;
   }
 
-  async #makesRoom(): Promise<void> {
+  async #waitForFlush(): Promise<void> {
     // Wait for one attempt only. If flushes are failing, writes continue until memory is full.
     await this.#storage.flusher.layerDone();
     await this.#commits.room();
@@ -334,7 +337,7 @@ export class Shard {
    * The writes that must become durable before data from the tip may be returned, if there are any.
    * This is cheap, so a caller can read it after each of many operations and wait only once.
    */
-  get pending(): Pending | undefined {
+  get pending(): PendingWrites | undefined {
     return this.#commits.newest;
   }
 
@@ -345,14 +348,14 @@ export class Shard {
    */
   snapshot(mayBeOld = false): Snapshot {
     if (this.#status.isClosed) this.#status.refuse();
-    if (!this.isCurrent && !mayBeOld) throw notLeading();
+    if (!this.isCurrent && !mayBeOld) throw notLeaderError();
     return this.#storage.snapshot();
   }
 
   /** Starts an interactive transaction on a snapshot of the tip. */
   begin(options: InteractiveOptions = {}): InteractiveTransaction {
     assert(!this.#operation.running, "A transaction must not begin inside an operation");
-    if (!this.isCurrent) throw notLeading();
+    if (!this.isCurrent) throw notLeaderError();
     return this.#transactions.begin(options);
   }
 
@@ -436,7 +439,7 @@ export class Shard {
     else for (const hook of hooks) hook();
   }
 
-  #becameDurable(seal: Seal): void {
+  #becameDurable(seal: BatchSeal): void {
     this.#storage.setDurable(seal.index, seal.mark);
     this.#feed.wake();
     this.#storage.flusher.start();

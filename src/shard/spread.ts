@@ -10,13 +10,13 @@ import type { Transaction } from "./transaction.ts";
  * The handlers for calls of Transaction.atFinish(), by kind. They may run after a restart, and must
  * not fail, because the transaction is already committed.
  */
-export type Finishers = Record<string, (tx: Transaction, argument: Buffer) => void>;
+export type FinishHandlers = Record<string, (tx: Transaction, argument: Buffer) => void>;
 
-export interface Spread {
-  /** Checks each operation before its writes are applied. Throws RowsLocked to undo it. */
+export interface CrossShardHooks {
+  /** Checks each operation before its writes are applied. Throws RowsLockedError to undo it. */
   check(operation: Operation): void;
   /**
-   * Throws RowsLocked while any documents are locked. Call it before work that is expensive to
+   * Throws RowsLockedError while any documents are locked. Call it before work that is expensive to
    * undo.
    */
   requireDocuments?(): void;
@@ -29,11 +29,11 @@ export interface Spread {
 }
 
 /** Thrown when an operation writes rows that a cross-shard transaction has locked. */
-export class RowsLocked extends CronosError {
+export class RowsLockedError extends CronosError {
   /** Runs the operation again once the locks are available. */
   readonly rerun: <T>(run: () => Promise<T>) => Promise<T>;
 
-  constructor(rerun: RowsLocked["rerun"]) {
+  constructor(rerun: RowsLockedError["rerun"]) {
     super("UNAVAILABLE", "Key is locked by a cross-shard transaction", {
       details: { wasRun: false },
     });

@@ -4,7 +4,7 @@ import { memoryEngine } from "../../test/support/memory-engine.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { versionOfStamp } from "./stamps.ts";
 
-test("Stamps advance past a stamp of another shard, unless that operation is undone", async (t) => {
+test("CommitStamps advance past a stamp of another shard, unless that operation is undone", async (t) => {
   const { engine } = await memoryEngine(new SimulatedClock());
   t.after(() => engine.close());
   const { shard } = engine.shardParts;

@@ -14,20 +14,20 @@ import type { GroupCommit } from "./group-commit.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** The key of the version offset. It shares its prefix with the rows in engine/layout/rows.ts. */
-const leadKey: Key = `X${keyU8(11)}`;
+const versionOffsetKey: Key = `X${keyU8(11)}`;
 const VERSION_BYTES = 6;
 
 export function versionOfStamp(stamp: Uint8Array): number {
   return Buffer.from(stamp.buffer, stamp.byteOffset, VERSION_BYTES).readUIntBE(0, VERSION_BYTES);
 }
 
-export class Stamps {
+export class CommitStamps {
   readonly #shard: { readonly tip: ReadView };
   readonly #commits: Pick<GroupCommit, "nextIndex" | "open">;
   /**
    * False once the offset row is known to be absent. Most shards have none, and read it only once.
    */
-  #mayLead = true;
+  #mayHaveOffset = true;
   #given: Uint8Array | undefined;
 
   constructor(shard: { readonly tip: ReadView }, commits: Pick<GroupCommit, "nextIndex" | "open">) {
@@ -45,9 +45,9 @@ export class Stamps {
   };
 
   versionOf(index: number): number {
-    const row = this.#mayLead ? this.#shard.tip.get(leadKey) : undefined;
+    const row = this.#mayHaveOffset ? this.#shard.tip.get(versionOffsetKey) : undefined;
     if (row !== undefined) return index + versionOfStamp(row);
-    this.#mayLead = false;
+    this.#mayHaveOffset = false;
     return index;
   }
 
@@ -66,7 +66,11 @@ export class Stamps {
     const version = versionOfStamp(stamp);
     const { nextIndex } = this.#commits;
     if (this.versionOf(nextIndex) > version) return;
-    tx.reserve(leadKey, VERSION_BYTES).writeUIntBE(version + 1 - nextIndex, 0, VERSION_BYTES);
-    tx.onApplied(() => void (this.#mayLead = true));
+    tx.reserve(versionOffsetKey, VERSION_BYTES).writeUIntBE(
+      version + 1 - nextIndex,
+      0,
+      VERSION_BYTES,
+    );
+    tx.onApplied(() => void (this.#mayHaveOffset = true));
   }
 }

@@ -13,13 +13,13 @@ import type { LogIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { ReadView } from "../store/base-tree.ts";
-import type { Pending } from "./batch.ts";
-import type { Conflict, ReadSet, WriteTest } from "./commit-history.ts";
+import type { PendingWrites } from "./batch.ts";
+import type { Conflict, ReadSet, ConflictFilter } from "./commit-history.ts";
 import { QueryReads } from "./query-reads.ts";
 import type { QueryRows } from "./query-reads.ts";
 import { ReadComparison } from "./read-refresh.ts";
-import type { Assumption, Transaction } from "./transaction.ts";
-import { Area } from "./turns.ts";
+import type { RowAssumption, Transaction } from "./transaction.ts";
+import { KeyRangeSet } from "./turns.ts";
 import type { WriteOverlay, WriteSink } from "./write-overlay.ts";
 
 /**
@@ -28,23 +28,23 @@ import type { WriteOverlay, WriteSink } from "./write-overlay.ts";
 const REFRESHES_MAX = 3;
 
 /** The snapshot that a transaction reads, with access to the writes made since. */
-export interface SeenState {
+export interface TransactionSnapshot {
   /** The newest record that the snapshot fully includes. */
   readonly version: LogIndex;
   view: ReadView;
   /** The writes in the snapshot that were not durable when it was taken. */
-  readonly pending: Pending | undefined;
+  readonly pending: PendingWrites | undefined;
   /** The monotonic time at which the snapshot was taken. */
   readonly takenAt: number;
   /** Whether a flush has happened since, so that the snapshot pins disk space and memory. */
   readonly isBehind: boolean;
   /** Returns a conflict if anything in the read set was written since the snapshot. */
-  conflict(reads: ReadSet, isConflict?: WriteTest): Conflict | undefined;
+  conflict(reads: ReadSet, isConflict?: ConflictFilter): Conflict | undefined;
   /** Releases the snapshot. It must be called exactly once. */
   release(): void;
 }
 
-export interface ReadsHost {
+export interface TransactionReadsHost {
   readonly clock: Clock;
   /** The newest state. */
   readonly tip: ReadView;
@@ -52,12 +52,12 @@ export interface ReadsHost {
    * Takes a snapshot of the newest state, or throws CLOSED. `onEnd` is called if the snapshot is
    * aborted.
    */
-  see(onEnd: (why: CronosError) => void): SeenState;
+  see(onEnd: (why: CronosError) => void): TransactionSnapshot;
   /** Throws CLOSED if the shard is closing, after which snapshots cannot be read. */
   checkOpen(): void;
 }
 
-export interface ReadsOptions {
+export interface TransactionReadsOptions {
   /** Called when the transaction's snapshot is aborted. */
   readonly onEnd: (why: CronosError) => void;
   /** The number of rows that moveOn() compares in one step. */
@@ -77,27 +77,27 @@ export class TransactionReads implements ReadSet {
   readonly queries = new QueryReads();
   /** The number of unfinished scans, whose read ranges can still grow. */
   scans = 0;
-  readonly #host: ReadsHost;
-  readonly #options: ReadsOptions;
-  #seen: SeenState;
+  readonly #host: TransactionReadsHost;
+  readonly #options: TransactionReadsOptions;
+  #snapshot: TransactionSnapshot;
   /** All read ranges: the entries of `ranges` and the ranges that queries have read. */
   readonly #allRanges: ReadRange[] = [];
   /** The assumptions about rows on which the transaction depends only in part. */
-  readonly #assumptions: (readonly [Key, Assumption])[] = [];
+  readonly #assumptions: (readonly [Key, RowAssumption])[] = [];
   /** Whether the snapshot must be kept because the reads differ, or may differ, in newer states. */
-  #mustStay = false;
+  #isPinned = false;
   #isReleased = false;
   /** The comparison that moveOn() is running, if any. */
   #comparison: ReadComparison | undefined;
 
-  constructor(host: ReadsHost, options: ReadsOptions) {
+  constructor(host: TransactionReadsHost, options: TransactionReadsOptions) {
     this.#host = host;
     this.#options = options;
-    this.#seen = this.#see();
+    this.#snapshot = this.#takeSnapshot();
   }
 
-  get seen(): SeenState {
-    return this.#seen;
+  get seen(): TransactionSnapshot {
+    return this.#snapshot;
   }
 
   /** Adds a key that was read, by the transaction itself or by a query. */
@@ -116,13 +116,13 @@ export class TransactionReads implements ReadSet {
    * set.
    */
   stay(): void {
-    this.#mustStay = true;
+    this.#isPinned = true;
     this.#comparison = undefined;
   }
 
   get #isUnused(): boolean {
     if (this.#isReleased || this.#allRanges.length > 0) return false;
-    return this.#shownKeys().next().done === true;
+    return this.#allKeys().next().done === true;
   }
 
   /**
@@ -131,9 +131,9 @@ export class TransactionReads implements ReadSet {
    */
   renew(): boolean {
     if (!this.#isUnused) return false;
-    const before = this.#seen;
+    const before = this.#snapshot;
     this.stay();
-    this.#seen = this.#see();
+    this.#snapshot = this.#takeSnapshot();
     before.release();
     return true;
   }
@@ -143,14 +143,14 @@ export class TransactionReads implements ReadSet {
    * has already read something or has ended.
    */
   extend(writes: WriteOverlay): void {
-    if (this.#isUnused) this.#seen.view = writes.over(this.#seen.view);
+    if (this.#isUnused) this.#snapshot.view = writes.over(this.#snapshot.view);
   }
 
   /**
    * Adds an assumption. Call the returned function if the write that depends on it is undone: it
    * drops the correction and keeps only the given `holds` check.
    */
-  assume(key: Key, assumption: Assumption): (holds?: Assumption["holds"]) => void {
+  assume(key: Key, assumption: RowAssumption): (holds?: RowAssumption["holds"]) => void {
     const at = this.#assumptions.push([key, assumption]) - 1;
     this.#comparison?.add(key);
     return (holds = () => true) => {
@@ -165,7 +165,7 @@ export class TransactionReads implements ReadSet {
 
   /** Throws CONFLICT when something that was read has been written since, or was lost. */
   check(): void {
-    if (this.#seen.pending?.state === "lost") throw lostReads();
+    if (this.#snapshot.pending?.state === "lost") throw lostReadsError();
     const conflict = this.#conflict();
     if (conflict === "too-old") {
       const state = "too much was written since it began";
@@ -188,14 +188,14 @@ export class TransactionReads implements ReadSet {
   }
 
   #conflict(): Conflict | undefined {
-    const seen = this.#seen;
+    const seen = this.#snapshot;
     const states = { before: seen.view, after: this.#host.tip };
     return seen.conflict(this) ?? this.queries.conflict(seen.conflict, states);
   }
 
   /** Returns the read set in the form that a retry priority needs. */
-  area(): Area {
-    const area = new Area();
+  area(): KeyRangeSet {
+    const area = new KeyRangeSet();
     for (const key of this.#readKeys()) area.put(key);
     for (const { start, end } of this.#allRanges) area.deleteRange(start, end);
     return area;
@@ -203,7 +203,7 @@ export class TransactionReads implements ReadSet {
 
   /** Sends every key and range that the transaction depends on to `sink`, as deletions. */
   show(sink: WriteSink): void {
-    for (const key of this.#shownKeys()) sink.delete(key);
+    for (const key of this.#allKeys()) sink.delete(key);
     for (const { start, end } of this.#allRanges) sink.deleteRange(start, end);
   }
 
@@ -212,7 +212,7 @@ export class TransactionReads implements ReadSet {
    * check().
    */
   get isTooOld(): boolean {
-    return this.#seen.conflict({ keys: [], ranges: [] }) === "too-old";
+    return this.#snapshot.conflict({ keys: [], ranges: [] }) === "too-old";
   }
 
   /** Switches to the newest state if all read rows are unchanged, and throws CONFLICT otherwise. */
@@ -229,7 +229,7 @@ export class TransactionReads implements ReadSet {
     this.#allRanges.length = 0;
     this.queries.clear();
     this.#assumptions.length = 0;
-    this.#seen.release();
+    this.#snapshot.release();
   }
 
   /**
@@ -238,13 +238,13 @@ export class TransactionReads implements ReadSet {
    * writes are lost, this throws and changes nothing.
    */
   async moveOn(leastAgeMs: number): Promise<void> {
-    const before = this.#seen;
+    const before = this.#snapshot;
     const ageMs = this.#host.clock.monotonic() - before.takenAt;
-    if (this.#mustStay || this.scans > 0 || this.#comparison !== undefined) return;
+    if (this.#isPinned || this.scans > 0 || this.#comparison !== undefined) return;
     if (!before.isBehind || ageMs < leastAgeMs) return;
-    const after = this.#see();
+    const after = this.#takeSnapshot();
     const comparison = new ReadComparison({
-      keys: this.#shownKeys(),
+      keys: this.#allKeys(),
       ranges: this.#allRanges,
       before: before.view,
       after: after.view,
@@ -262,15 +262,15 @@ export class TransactionReads implements ReadSet {
         else if (!comparison.isDone) await this.#pause();
       }
       if (!goesOn()) return;
-      this.#seen = after;
+      this.#snapshot = after;
     } finally {
       if (this.#comparison === comparison) this.#comparison = undefined;
-      (this.#seen === after ? before : after).release();
+      (this.#snapshot === after ? before : after).release();
     }
   }
 
   /** Yields every key that was read individually, including the keys of assumptions. */
-  *#shownKeys(): IterableIterator<Key> {
+  *#allKeys(): IterableIterator<Key> {
     yield* this.#readKeys();
     for (const [key] of this.#assumptions) yield key;
   }
@@ -280,9 +280,9 @@ export class TransactionReads implements ReadSet {
     yield* this.queries.keys();
   }
 
-  #see(): SeenState {
-    const state: SeenState = this.#host.see((why) => {
-      if (this.#seen === state) this.#options.onEnd(why);
+  #takeSnapshot(): TransactionSnapshot {
+    const state: TransactionSnapshot = this.#host.see((why) => {
+      if (this.#snapshot === state) this.#options.onEnd(why);
     });
     return state;
   }
@@ -292,8 +292,8 @@ export class TransactionReads implements ReadSet {
   }
 
   async #refresh(): Promise<void> {
-    const before = this.#seen;
-    const after = this.#see();
+    const before = this.#snapshot;
+    const after = this.#takeSnapshot();
     try {
       const reads = { keys: this.#readKeys(), ranges: this.#allRanges };
       const states = { before: before.view, after: after.view };
@@ -309,13 +309,13 @@ export class TransactionReads implements ReadSet {
       after.release();
       throw error;
     }
-    this.#seen = after;
+    this.#snapshot = after;
     before.release();
   }
 }
 
 /** Returns the error for a transaction that has read writes which a failed append then lost. */
-export function lostReads(cause?: unknown): CronosError {
+export function lostReadsError(cause?: unknown): CronosError {
   const why = cause === undefined ? "" : `: ${toCronosError(cause).message}`;
   return new CronosError("CONFLICT", `Transaction read data that was lost${why}`, {
     cause,

@@ -10,19 +10,19 @@
 import type { Key } from "../base/key.ts";
 import type { RangeOptions, ReadView, Row } from "../store/base-tree.ts";
 import { checkRowKey } from "../store/store.ts";
-import { anyStamp, unknownStamp } from "./interactive-errors.ts";
+import { placeholderStamp, throwUnknownStamp } from "./interactive-errors.ts";
 import type { QueryRows } from "./query-reads.ts";
 import type { Hook } from "./transaction-hooks.ts";
 import type { TransactionReads, ReadRange } from "./transaction-reads.ts";
 import { QUERY_OVERHEAD_BYTES, READ_OVERHEAD_BYTES } from "./transaction-size.ts";
 import type { TransactionSize } from "./transaction-size.ts";
-import type { Assumption, Merge, Query, Transaction } from "./transaction.ts";
+import type { RowAssumption, MergeFunction, TrackedQuery, Transaction } from "./transaction.ts";
 import { WriteOverlay } from "./write-overlay.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
 /** The merges that are applied to one row at commit. */
 interface DeferredMerges {
-  readonly merges: Merge[];
+  readonly merges: MergeFunction[];
   /** The result of applying the merges to the row as it is in the snapshot `seenIn`. */
   value: Uint8Array | undefined;
   seenIn: ReadView;
@@ -82,7 +82,7 @@ export class TransactionRows {
    * See CheckedView. An earlier read of the key still counts in full, and the transaction's own
    * writes need no check.
    */
-  assume(key: Key, assumption: Assumption): void {
+  assume(key: Key, assumption: RowAssumption): void {
     this.#use();
     if (this.#overlay.lookup(key) !== undefined) return;
     if (this.#keyAdded === key) this.#reads.keys.delete(key);
@@ -94,7 +94,7 @@ export class TransactionRows {
     this.undoLog?.push(() => dropCorrection(holds));
   }
 
-  forQuery(query: Query): ReadView {
+  forQuery(query: TrackedQuery): ReadView {
     this.#use();
     const { queries } = this.#reads;
     if (!this.#settings.snapshotReads && !queries.has(query)) this.#size.add(QUERY_OVERHEAD_BYTES);
@@ -182,7 +182,7 @@ export class TransactionRows {
     this.#overlay.deleteRange(start, end);
   }
 
-  modify(key: Key, merge: Merge, heldBytes: number): void {
+  modify(key: Key, merge: MergeFunction, heldBytes: number): void {
     this.#use();
     checkRowKey(key);
     const known = this.#changes.get(key);
@@ -266,7 +266,7 @@ export class TransactionRows {
     const before = this.read(key, true);
     let value = before;
     for (const merge of changes.merges)
-      value = merge(value, this.#settings.earlyStamp ?? unknownStamp);
+      value = merge(value, this.#settings.earlyStamp ?? throwUnknownStamp);
     this.#dropMerges(key);
     if (value === before) return;
     if (value === undefined) this.delete(key);
@@ -274,11 +274,11 @@ export class TransactionRows {
   }
 
   /** Runs a merge provisionally, so that its errors are thrown now rather than at commit. */
-  #preview(key: Key, merge: Merge, value: Uint8Array | undefined): Uint8Array | undefined {
+  #preview(key: Key, merge: MergeFunction, value: Uint8Array | undefined): Uint8Array | undefined {
     try {
       return merge(value, () => {
         (this.stampedRows ??= new Set()).add(key);
-        return anyStamp();
+        return placeholderStamp();
       });
     } catch (error) {
       // The error reveals something about the row's value, so it counts as a read.

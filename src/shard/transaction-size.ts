@@ -1,7 +1,7 @@
 /** Tracks and limits the memory of an interactive transaction and the size of its commit. */
 import { CronosError } from "../base/errors.ts";
 import { mutationOverheadMax } from "../log/mutation-arena.ts";
-import { badWrite } from "./operation.ts";
+import { invalidWriteError } from "./operation.ts";
 
 /** The memory overhead that is counted for each write, in addition to its key and value. */
 export const WRITE_OVERHEAD_BYTES = 160;
@@ -44,7 +44,7 @@ export class TransactionSize {
   addWrite(bytes: number, heldBytes = 0): void {
     const writtenBytes = this.#writtenBytes + bytes + mutationOverheadMax;
     const { writtenBytesMax } = this.#limits;
-    if (!(writtenBytes <= writtenBytesMax)) throw badWrite(writtenBytes, writtenBytesMax);
+    if (!(writtenBytes <= writtenBytesMax)) throw invalidWriteError(writtenBytes, writtenBytesMax);
     this.#writtenBytes = writtenBytes;
     const memory = bytes + heldBytes + WRITE_OVERHEAD_BYTES;
     this.#writeBytes += memory;

@@ -16,13 +16,13 @@ import type { KeyRange } from "./commit-history.ts";
  * than the stamps of all earlier commits. The stamp is unknown before the commit, so reading a
  * stamped value earlier throws INVALID_ARGUMENT.
  */
-export type Merge = (
+export type MergeFunction = (
   before: Uint8Array | undefined,
   stamp: () => Uint8Array,
 ) => Uint8Array | undefined;
 
 /** The property of a row that a reader depends on, if it does not depend on the whole value. */
-export interface Assumption {
+export interface RowAssumption {
   /**
    * Returns whether the assumption is true for the row at commit. If not, the commit has a
    * conflict.
@@ -42,7 +42,7 @@ export interface QueryStates {
 }
 
 /** A reader whose result depends on only some of the changes to the rows that it reads. */
-export interface Query {
+export interface TrackedQuery {
   /** Whether the result may differ because another transaction has written this row. */
   affects(key: Key, states: QueryStates): boolean;
   /** The rows that determine the result, whichever rows are read to find it. */
@@ -60,13 +60,13 @@ export interface CheckedView extends ReadView {
    * Declares that the reader depends only on `assumption` about the row that get() has just
    * returned.
    */
-  assume?(key: Key, assumption: Assumption): void;
+  assume?(key: Key, assumption: RowAssumption): void;
   /**
    * Returns a view of the same rows whose reads conflict only with writes that affect the query.
    * Its get() includes the changes of modify() but leaves them deferred. Do not use it for stamped
    * rows.
    */
-  readonly forQuery?: ((query: Query) => ReadView) | undefined;
+  readonly forQuery?: ((query: TrackedQuery) => ReadView) | undefined;
   /**
    * Checks the row at commit even during snapshot reads. Use it when a write depends on the row.
    */
@@ -117,7 +117,7 @@ export interface Transaction extends CheckedView {
    * and counts as an ordinary read. `heldBytes` is the memory that the function retains until the
    * commit.
    */
-  modify(key: Key, merge: Merge, heldBytes?: number): void;
+  modify(key: Key, merge: MergeFunction, heldBytes?: number): void;
   /**
    * Allows the operation's writes, or `bytes` of them, on a full disk. Use it for writes that lead
    * to space being freed, such as the acknowledgement of an event.

@@ -10,26 +10,29 @@ import {
 } from "../../test/support/test-shard.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { Shard } from "./shard.ts";
-import { Area, everything, Turns } from "./turns.ts";
-import type { Footprint } from "./turns.ts";
+import { KeyRangeSet, exclusiveFootprint, RetryPriorities } from "./turns.ts";
+import type { TransactionFootprint } from "./turns.ts";
 
-function area(...keys: string[]): Area {
-  const result = new Area();
+function area(...keys: string[]): KeyRangeSet {
+  const result = new KeyRangeSet();
   for (const key of keys) result.put(key);
   return result;
 }
 
-function range(start: string, end?: string): Area {
-  const result = new Area();
+function range(start: string, end?: string): KeyRangeSet {
+  const result = new KeyRangeSet();
   result.deleteRange(start, end);
   return result;
 }
 
-const change = (...keys: string[]): Footprint => ({ reads: area(...keys), writes: area(...keys) });
+const change = (...keys: string[]): TransactionFootprint => ({
+  reads: area(...keys),
+  writes: area(...keys),
+});
 
-test("Area.overlaps() compares keys and ranges", () => {
+test("KeyRangeSet.overlaps() compares keys and ranges", () => {
   const many = area(...Array.from({ length: 2_000 }, (_, n) => `k${n + 1000}`));
-  const cases: readonly (readonly [Area, Area, boolean])[] = [
+  const cases: readonly (readonly [KeyRangeSet, KeyRangeSet, boolean])[] = [
     [area("a", "b"), area("b", "c", "d"), true],
     [area("a"), area("b"), false],
     [area("b"), range("a", "c"), true],
@@ -47,7 +50,7 @@ test("Area.overlaps() compares keys and ranges", () => {
 });
 
 test("retries on the same rows begin one after another", async () => {
-  const turns = new Turns(new SimulatedClock());
+  const turns = new RetryPriorities(new SimulatedClock());
   const taken = [change("a", "b"), change("c"), change("b", "c")].map((each) => turns.take(each));
   const begun = () => taken.map((each) => each?.hasBegun);
   await turn();
@@ -74,7 +77,7 @@ test("retries on the same rows begin one after another", async () => {
 
 test("a retry priority expires after one idle second, or after ten seconds in total", async () => {
   const clock = new SimulatedClock();
-  const turns = new Turns(clock);
+  const turns = new RetryPriorities(clock);
   const idle = turns.take(change("a"));
   const busy = turns.take(change("b"));
   await turn();
@@ -92,7 +95,11 @@ test("a retry priority expires after one idle second, or after ten seconds in to
 });
 
 /** Reads all rows and writes their sum; `beside` runs before the commit. */
-async function sum(shard: Shard, beside: () => void, footprint?: Footprint): Promise<Footprint> {
+async function sum(
+  shard: Shard,
+  beside: () => void,
+  footprint?: TransactionFootprint,
+): Promise<TransactionFootprint> {
   const taken = footprint === undefined ? undefined : shard.turns.take(footprint);
   await taken?.begun;
   const transaction = shard.begin({ turn: taken });
@@ -138,7 +145,7 @@ test("a commit that waits for a retry fails if the retry changes what it read", 
 
 test("an exclusive priority blocks all other writes", async () => {
   const { shard } = await openTestShard();
-  const taken = shard.turns.take(everything);
+  const taken = shard.turns.take(exclusiveFootprint);
   await taken?.begun;
   const transaction = shard.begin({ turn: taken });
   assert.equal(transaction.get("a"), undefined);

@@ -20,29 +20,29 @@ import type { KeyRange } from "./commit-history.ts";
 import type { WriteSink } from "./write-overlay.ts";
 
 /** The maximum number of priorities at a time. Further retries run without priority. */
-const TURNS_MAX = 256;
+const PRIORITIES_MAX = 256;
 /** The maximum number of other transactions' priorities that one commit waits for. */
-export const TURNS_AWAITED_MAX = 3;
+export const PRIORITIES_AWAITED_MAX = 3;
 /**
  * A priority expires when its transaction is idle for IDLE_MS_MAX, and at the latest after
- * TURN_MS_MAX.
+ * PRIORITY_MS_MAX.
  */
 const IDLE_MS_MAX = 1_000;
-const TURN_MS_MAX = 10_000;
+const PRIORITY_MS_MAX = 10_000;
 /** If a set has more single keys than this, they are replaced by one range that covers them. */
 const KEYS_MAX = 1_000;
 
-export interface StoredArea {
+export interface StoredKeyRangeSet {
   readonly keys: readonly Key[];
   readonly ranges: readonly KeyRange[];
 }
 
 /** A set of keys, made up of single keys and key ranges. */
-export class Area implements WriteSink {
+export class KeyRangeSet implements WriteSink {
   #keys: Set<Key>;
   readonly #ranges: KeyRange[];
 
-  constructor(stored?: StoredArea) {
+  constructor(stored?: StoredKeyRangeSet) {
     this.#keys = new Set(stored?.keys);
     this.#ranges = [...(stored?.ranges ?? [])];
   }
@@ -51,7 +51,7 @@ export class Area implements WriteSink {
     return this.#keys.size + this.#ranges.length === 0;
   }
 
-  toJSON(): StoredArea {
+  toJSON(): StoredKeyRangeSet {
     return { keys: [...this.#keys], ranges: this.#ranges };
   }
 
@@ -80,18 +80,18 @@ export class Area implements WriteSink {
    * Removes the single keys of `other`, and leaves ranges unchanged. This drops written keys from a
    * read set, since a write already conflicts with everything.
    */
-  removeKeysOf(other: Area): void {
+  removeKeysOf(other: KeyRangeSet): void {
     for (const key of other.#keys) this.#keys.delete(key);
   }
 
-  overlaps(other: Area): boolean {
+  overlaps(other: KeyRangeSet): boolean {
     const [few, many] = this.#keys.size < other.#keys.size ? [this, other] : [other, this];
     for (const key of few.#keys) if (many.#keys.has(key)) return true;
-    return this.#reaches(other) || other.#reaches(this);
+    return this.#rangesOverlap(other) || other.#rangesOverlap(this);
   }
 
   /** Returns whether any range of this set overlaps a key or a range of `other`. */
-  #reaches(other: Area): boolean {
+  #rangesOverlap(other: KeyRangeSet): boolean {
     return this.#ranges.some(({ start, end }) => {
       for (const key of other.#keys) if (key >= start && isBefore(key, end)) return true;
       return other.#ranges.some((each) => isBefore(each.start, end) && isBefore(start, each.end));
@@ -100,32 +100,36 @@ export class Area implements WriteSink {
 }
 
 /** The keys that a transaction has read and written. */
-export interface Footprint {
-  readonly reads: Area;
-  readonly writes: Area;
+export interface TransactionFootprint {
+  readonly reads: KeyRangeSet;
+  readonly writes: KeyRangeSet;
 }
 
 /** The footprint that covers all keys. A priority with this footprint is exclusive. */
-export const everything: Footprint = (() => {
-  const area = new Area();
+export const exclusiveFootprint: TransactionFootprint = (() => {
+  const area = new KeyRangeSet();
   area.deleteRange("", undefined);
   return { reads: area, writes: area };
 })();
 
-export class Turn {
+export class RetryPriority {
   /** Resolves when the transaction may begin. */
   readonly begun: Promise<void>;
   /** Resolves when other transactions no longer have to wait for this priority. */
   readonly ended: Promise<void>;
-  readonly footprint: Footprint;
+  readonly footprint: TransactionFootprint;
   hasBegun = false;
   /** Called when the priority expires, with the time for which it was held. */
   onOverdue: ((heldMs: number) => void) | undefined;
-  readonly #turns: Turns;
+  readonly #priorities: RetryPriorities;
   #resolve!: () => void;
 
-  constructor(turns: Turns, footprint: Footprint, earlier: readonly Turn[]) {
-    this.#turns = turns;
+  constructor(
+    turns: RetryPriorities,
+    footprint: TransactionFootprint,
+    earlier: readonly RetryPriority[],
+  ) {
+    this.#priorities = turns;
     this.footprint = footprint;
     this.ended = new Promise((resolve) => {
       this.#resolve = resolve;
@@ -135,25 +139,25 @@ export class Turn {
 
   /** Releases the priority. It is safe to call more than once. */
   end(): void {
-    this.#turns.remove(this);
+    this.#priorities.remove(this);
     this.#resolve();
   }
 }
 
-interface TurnState {
+interface PriorityState {
   readonly idleMsMax: number;
   usedAt: number;
   timer: Timer | undefined;
 }
 
-export class Turns {
+export class RetryPriorities {
   readonly #clock: Clock;
   /**
    * The exclusive priority that has begun, if any. No other priority is active at the same time.
    */
-  exclusive: Turn | undefined;
+  exclusive: RetryPriority | undefined;
   /** All waiting and begun priorities, oldest first. */
-  readonly #turns = new Map<Turn, TurnState>();
+  readonly #priorities = new Map<RetryPriority, PriorityState>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -162,14 +166,14 @@ export class Turns {
   /**
    * Returns a priority for a retry with the given footprint, or undefined if there are too many.
    */
-  take(footprint: Footprint, idleMsMax = IDLE_MS_MAX): Turn | undefined {
-    if (this.#turns.size >= TURNS_MAX) return undefined;
-    const earlier = [...this.#turns.keys()].filter((turn) => {
+  take(footprint: TransactionFootprint, idleMsMax = IDLE_MS_MAX): RetryPriority | undefined {
+    if (this.#priorities.size >= PRIORITIES_MAX) return undefined;
+    const earlier = [...this.#priorities.keys()].filter((turn) => {
       const { reads, writes } = turn.footprint;
       return writes.overlaps(footprint.reads) || footprint.writes.overlaps(reads);
     });
-    const turn = new Turn(this, footprint, earlier);
-    this.#turns.set(turn, { idleMsMax, usedAt: 0, timer: undefined });
+    const turn = new RetryPriority(this, footprint, earlier);
+    this.#priorities.set(turn, { idleMsMax, usedAt: 0, timer: undefined });
     return turn;
   }
 
@@ -177,10 +181,10 @@ export class Turns {
    * Returns an earlier priority whose transaction would conflict with these writes. `own` is the
    * committing transaction's priority, if it has one.
    */
-  inTheWay(writes: () => Area, own: Turn | undefined): Turn | undefined {
-    if (this.#turns.size === 0) return undefined;
+  inTheWay(writes: () => KeyRangeSet, own: RetryPriority | undefined): RetryPriority | undefined {
+    if (this.#priorities.size === 0) return undefined;
     const area = writes();
-    for (const turn of this.#turns.keys()) {
+    for (const turn of this.#priorities.keys()) {
       if (turn === own) return undefined;
       if (turn.hasBegun && turn.footprint.reads.overlaps(area)) return turn;
     }
@@ -188,31 +192,31 @@ export class Turns {
   }
 
   /** Resets the idle time of a priority because its transaction has made a call. */
-  used(turn: Turn): void {
-    const state = this.#turns.get(turn);
+  used(turn: RetryPriority): void {
+    const state = this.#priorities.get(turn);
     if (state !== undefined) state.usedAt = this.#clock.monotonic();
   }
 
-  /** Activates a priority and starts its timer. Only `Turn` may call this. */
-  begin(turn: Turn): void {
+  /** Activates a priority and starts its timer. Only `RetryPriority` may call this. */
+  begin(turn: RetryPriority): void {
     turn.hasBegun = true;
-    if (turn.footprint === everything) this.exclusive = turn;
+    if (turn.footprint === exclusiveFootprint) this.exclusive = turn;
     this.used(turn);
     this.#watch(turn, this.#clock.monotonic());
   }
 
-  /** Removes a priority that has ended. Only `Turn` may call this. */
-  remove(turn: Turn): void {
-    this.#turns.get(turn)?.timer?.cancel();
-    this.#turns.delete(turn);
+  /** Removes a priority that has ended. Only `RetryPriority` may call this. */
+  remove(turn: RetryPriority): void {
+    this.#priorities.get(turn)?.timer?.cancel();
+    this.#priorities.delete(turn);
     if (this.exclusive === turn) this.exclusive = undefined;
   }
 
-  #watch(turn: Turn, begunAt: number): void {
-    const state = this.#turns.get(turn);
+  #watch(turn: RetryPriority, begunAt: number): void {
+    const state = this.#priorities.get(turn);
     if (state === undefined) return;
     const now = this.#clock.monotonic();
-    const left = Math.min(state.usedAt + state.idleMsMax, begunAt + TURN_MS_MAX) - now;
+    const left = Math.min(state.usedAt + state.idleMsMax, begunAt + PRIORITY_MS_MAX) - now;
     if (left <= 0) {
       turn.end();
       turn.onOverdue?.(now - begunAt);

@@ -5,13 +5,13 @@
  */
 import type { Key } from "../base/key.ts";
 import type { Entry } from "../store/base-tree.ts";
-import { Gaps } from "../store/gaps.ts";
+import { TombstoneGaps } from "../store/gaps.ts";
 import type { LayerImage } from "../store/layer-image.ts";
 import type { EntrySource } from "../store/merged-rows.ts";
 import { OrderedTree, TreeCursor, treeFloor, treeGet } from "../store/ordered-tree.ts";
 import type { TreeNode } from "../store/ordered-tree.ts";
-import { hideRange, hides } from "../store/range-tombstones.ts";
-import type { Span } from "../store/range-tombstones.ts";
+import { hideRange, isKeyHidden } from "../store/range-tombstones.ts";
+import type { KeySpan } from "../store/range-tombstones.ts";
 
 const ignore = (): void => {};
 
@@ -19,7 +19,7 @@ export class WriteIndex {
   readonly #entries = new OrderedTree<Entry>();
   readonly #hidden = new OrderedTree<Key | null>();
   readonly #keepsGaps: boolean;
-  #gaps: Gaps | undefined;
+  #gaps: TombstoneGaps | undefined;
   #writes = 0;
 
   /**
@@ -34,7 +34,7 @@ export class WriteIndex {
   lookup(key: Key): Entry | undefined {
     const entry = this.#entries.get(key);
     if (entry !== undefined || this.#hidden.size === 0) return entry;
-    return hides(this.#hidden.floor(key), key) ? null : undefined;
+    return isKeyHidden(this.#hidden.floor(key), key) ? null : undefined;
   }
 
   /** Returns the entry that it replaced. */
@@ -70,11 +70,12 @@ export class WriteIndex {
       lookup: (key) => {
         const entry = treeGet(entries, key);
         if (entry !== undefined || hidden === undefined) return entry;
-        return hides(treeFloor(hidden, key), key) ? null : undefined;
+        return isKeyHidden(treeFloor(hidden, key), key) ? null : undefined;
       },
       openCursor: (reverse) => new TreeSource(entries, reverse),
       addGap: (gap) => {
-        if (this.#keepsGaps && writes === this.#writes) (this.#gaps ??= new Gaps()).add(gap);
+        if (this.#keepsGaps && writes === this.#writes)
+          (this.#gaps ??= new TombstoneGaps()).add(gap);
       },
     };
   }
@@ -85,14 +86,14 @@ class TreeSource implements EntrySource {
   value: Entry | undefined = undefined;
   readonly #cursor: TreeCursor<Entry>;
   readonly #reverse: boolean;
-  #span: Span | undefined = undefined;
+  #span: KeySpan | undefined = undefined;
 
   constructor(entries: TreeNode<Entry>, reverse: boolean) {
     this.#cursor = new TreeCursor(entries);
     this.#reverse = reverse;
   }
 
-  seek(span: Span): void {
+  seek(span: KeySpan): void {
     this.#span = span;
     if (this.#reverse) this.#cursor.seekBefore(span.end);
     else this.#cursor.seek(span.start);
@@ -111,7 +112,7 @@ class TreeSource implements EntrySource {
     this.key = undefined;
   }
 
-  #take(span: Span): void {
+  #take(span: KeySpan): void {
     const { key } = this.#cursor;
     if (key === undefined) this.close();
     else if (this.#reverse ? key < span.start : span.end !== undefined && key >= span.end) {

@@ -9,7 +9,7 @@
 import type { Key } from "../base/key.ts";
 import type { Entry, ReadView } from "../store/base-tree.ts";
 import { LayeredView } from "../store/layered-view.ts";
-import type { Layer } from "../store/layered-view.ts";
+import type { MemtableLayer } from "../store/layered-view.ts";
 import { WriteIndex } from "./write-index.ts";
 
 /** Marks an entry of `ends` that is not a deleteRange. */
@@ -28,7 +28,7 @@ const longScansMax = 8;
 /** Arrays longer than this are freed instead of being reused for the next transaction. */
 const keptWritesMax = 1024;
 
-const noLayers: readonly Layer[] = [];
+const noLayers: readonly MemtableLayer[] = [];
 
 /** Receives the writes in order. */
 export interface WriteSink {

@@ -6,7 +6,7 @@
  *   hold commands ─▶ store the transitional map ─▶ drain its sources ─▶ store the settled map
  */
 import { toCronosError } from "../base/errors.ts";
-import type { Service } from "../cluster/links.ts";
+import type { LinkService } from "../cluster/links.ts";
 import type { SlotMap } from "../cluster/slot-map.ts";
 import { allEnded } from "../engine/common/all-ended.ts";
 import { jsonValue } from "../models/events/topics/rows.ts";
@@ -50,7 +50,7 @@ export class Balancer {
   readonly #points: PointMover;
   readonly #topics: Movers["topics"];
   readonly #buckets: Movers["buckets"];
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   #working: Promise<void> | undefined;
 
   constructor(own: OwnShard, { keys, maps, points, topics, buckets }: Movers) {

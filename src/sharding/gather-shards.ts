@@ -10,7 +10,7 @@
  */
 import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
-import { META } from "../cluster/slot-map.ts";
+import { META_SHARD } from "../cluster/slot-map.ts";
 import { LocalNetwork } from "../ports/local-network.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
@@ -74,7 +74,7 @@ export async function gatherShards(
   const alive = new RealClock().keepAlive();
   try {
     const meta = await openShard(dataDir, own);
-    engines.set(META, meta);
+    engines.set(META_SHARD, meta);
     const { shard: metaShard } = meta.shardParts;
     await checkShardsThere(disk, dataDir, storedShards(metaShard.tip));
     // List the shards again, because only the directory lock keeps others from adding or removing a
@@ -110,7 +110,7 @@ class Gathering {
   constructor(dataDir: string, engines: ReadonlyMap<number, Engine>) {
     this.#dataDir = dataDir;
     this.#engines = engines;
-    this.#meta = must(engines.get(META));
+    this.#meta = must(engines.get(META_SHARD));
     const network = new LocalNetwork(this.#meta.shardParts.clock);
     const onFault = (error: unknown): void => void (this.#fault ??= toCronosError(error));
     this.#all = Array.from(engines, ([own, engine]) => {
@@ -131,7 +131,7 @@ class Gathering {
       `Database in ${this.#dataDir} has ${length} shards, but open() needs one: their data moves ` +
         `to shard 0 now. \`cronosdb serve --processes ${length}\` spreads it again`,
     );
-    const { balancer } = must(this.#all[META]);
+    const { balancer } = must(this.#all[META_SHARD]);
     await this.#watch(balancer.change((plan) => spreadOver(withoutCluster(plan), 1)));
     await this.#watch(balancer.reached());
   }
@@ -177,7 +177,7 @@ class Gathering {
 
   #problem(): CronosError | undefined {
     const shards = Array.from(this.#engines.values(), ({ shardParts }) => shardParts.shard);
-    const { balancer } = must(this.#all[META]);
+    const { balancer } = must(this.#all[META_SHARD]);
     // Only shard 0 must be writable. The other shards only delete rows, which works on a full disk.
     const { cause } = this.#meta.shardParts.shard;
     this.#unwritableLooks = cause === undefined ? 0 : this.#unwritableLooks + 1;

@@ -3,12 +3,12 @@
  * the plan. Runs on the meta shard.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
-import { handOvers } from "../cluster/hand-overs.ts";
+import { planHandOvers } from "../cluster/hand-overs.ts";
 import type { HandOver } from "../cluster/hand-overs.ts";
 import type { ReplicaProcess } from "../cluster/replica-process.ts";
-import { leaderAmong } from "../cluster/roster.ts";
+import { findShardLeader } from "../cluster/roster.ts";
 import type { ShardReplica } from "../cluster/roster.ts";
-import { META } from "../cluster/slot-map.ts";
+import { META_SHARD } from "../cluster/slot-map.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { Shards } from "./shards.ts";
@@ -49,7 +49,7 @@ export class LeaderKeeper {
 
   #wanted(): HandOver[] {
     const { plan } = this.#shards.balancer;
-    return handOvers(this.replicas, { ...plan, busy: [META, ...plan.map.owners] });
+    return planHandOvers(this.replicas, { ...plan, busy: [META_SHARD, ...plan.map.owners] });
   }
 
   async #run(): Promise<void> {
@@ -79,12 +79,12 @@ export class LeaderKeeper {
     const { shard, epoch } = leader;
     await this.#process.transfer(leader, to);
     const isOver = (): boolean => {
-      const isNew = (leaderAmong(this.replicas, shard)?.epoch ?? 0) > epoch;
+      const isNew = (findShardLeader(this.replicas, shard)?.epoch ?? 0) > epoch;
       return links.isClosed || (isNew && links.to(shard) !== undefined);
     };
     const until = clock.monotonic() + TAKE_OVER_MS_MAX;
     while (!isOver() && clock.monotonic() < until) await sleep(clock, LOOK_MS);
-    if (leaderAmong(this.replicas, shard)?.node !== to)
+    if (findShardLeader(this.replicas, shard)?.node !== to)
       throw new CronosError("UNAVAILABLE", "It has not taken over");
   }
 }

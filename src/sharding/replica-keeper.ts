@@ -5,8 +5,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { toCronosError } from "../base/errors.ts";
 import { isHolder } from "../cluster/assignment.ts";
-import type { Holders } from "../cluster/assignment.ts";
-import { nextHolders } from "../cluster/replica-moves.ts";
+import type { ShardHolders } from "../cluster/assignment.ts";
+import { planNextHolders } from "../cluster/replica-moves.ts";
 import type { ReplicaProcess } from "../cluster/replica-process.ts";
 import { peerName } from "../cluster/roster.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -127,7 +127,7 @@ export class ReplicaKeeper {
   }
 
   /** Returns the next assignment of shards to nodes, or undefined if it is unchanged. */
-  #next(plan: Plan): Holders | undefined {
+  #next(plan: Plan): ShardHolders | undefined {
     const { shards, leaders, clock, replaceAfterMs } = this.#parts;
     const { replicas, holders = [], map, kept } = plan;
     if (replicas === undefined) return undefined;
@@ -139,7 +139,7 @@ export class ReplicaKeeper {
     };
     const isHandingOver = leaders.isMoving && leaders.problem === undefined;
     const wishes = { ...plan, replicas, holders, count, stored, isLost, isHandingOver };
-    const next = nextHolders(this.#parts.process.roster.replicas, wishes);
+    const next = planNextHolders(this.#parts.process.roster.replicas, wishes);
     return isDeepStrictEqual(next, holders) ? undefined : next;
   }
 }

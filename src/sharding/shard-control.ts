@@ -2,8 +2,8 @@
 import { CronosError } from "../base/errors.ts";
 import { holdersOf } from "../cluster/assignment.ts";
 import type { ReplicaCount } from "../cluster/assignment.ts";
-import { leaderAmong } from "../cluster/roster.ts";
-import { META } from "../cluster/slot-map.ts";
+import { findShardLeader } from "../cluster/roster.ts";
+import { META_SHARD } from "../cluster/slot-map.ts";
 import type { BucketChange } from "./documents/spread-documents.ts";
 import type { LeaderKeeper } from "./leader-keeper.ts";
 import { addShards, drainShard, moveSlots, rebalance, withReplicas } from "./placement/plan.ts";
@@ -111,7 +111,7 @@ export class ShardControl {
         diskBytes: figures?.diskBytes,
         notWritable: figures?.notWritable,
         ...(figures?.problems?.length && { problems: figures.problems }),
-        leader: leaderAmong(replicas, shard)?.node,
+        leader: findShardLeader(replicas, shard)?.node,
         pinnedTo: new Map(pinned).get(shard),
         followers: following.map(({ node }) => node).sort(),
         holders,
@@ -119,7 +119,7 @@ export class ShardControl {
       };
     });
     const zones = replicas
-      .flatMap(({ shard, node, zone }) => (shard === META && zone ? [{ node, zone }] : []))
+      .flatMap(({ shard, node, zone }) => (shard === META_SHARD && zone ? [{ node, zone }] : []))
       .sort((a, b) => (a.node < b.node ? -1 : 1));
     const obstacle = balancer.problem ?? leaders?.problem ?? keeper?.problem;
     const problem = isMoving ? obstacle : (this.#wasOfBucket ? buckets : placer)?.problem;

@@ -5,13 +5,13 @@
  */
 import type { CronosError } from "../base/errors.ts";
 import { Links } from "../cluster/links.ts";
-import type { LinksParts, Service } from "../cluster/links.ts";
-import { firstShards, META } from "../cluster/slot-map.ts";
+import type { LinksParts, LinkService } from "../cluster/links.ts";
+import { shardNumbers, META_SHARD } from "../cluster/slot-map.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { countAllKeys } from "../models/keys/keys.ts";
 import type { Random } from "../ports/random.ts";
 import { within } from "../ports/sleep.ts";
-import { everything } from "../shard/turns.ts";
+import { exclusiveFootprint } from "../shard/turns.ts";
 import { SpreadDocuments } from "./documents/spread-documents.ts";
 import { SpreadTopics } from "./topics/spread-topics.ts";
 import type { EventParts } from "./topics/topic-parts.ts";
@@ -151,7 +151,7 @@ export class Shards implements OtherShards {
   readonly #host: CoordinatorHost;
   readonly #meta: MetaCopy;
   readonly #ends: LogEnds | undefined;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
 
   /** The links are not opened until start(), so callers can still register services on them. */
   constructor(engine: ShardEngine, options: ShardsOptions) {
@@ -221,7 +221,7 @@ export class Shards implements OtherShards {
         locks.check(operation);
         held.check(operation);
       },
-      requireDocuments: () => held.require(everything),
+      requireDocuments: () => held.require(exclusiveFootprint),
       copying: (operation) => {
         const copies = both(meta.copying(operation), this.documents.copying(operation));
         return both(copies, snapshots.delay);
@@ -242,10 +242,10 @@ export class Shards implements OtherShards {
   async start(): Promise<void> {
     const { links } = this;
     await this.#ends?.sync();
-    if (links.own !== META) links.dial(META);
+    if (links.own !== META_SHARD) links.dial(META_SHARD);
     await Promise.race([this.#meta.ready, this.#ends?.failed ?? this.#meta.ready]);
     await links.listen();
-    for (let shard = META + 1; shard < links.own; shard++) links.dial(shard);
+    for (let shard = META_SHARD + 1; shard < links.own; shard++) links.dial(shard);
   }
 
   /**
@@ -297,7 +297,7 @@ export class Shards implements OtherShards {
       transactions: coordinator,
       keysOf: (namespace) => routedKeys((work) => work(coordinator), namespace),
       zmapOf: (namespace) => this.zmapOf(namespace, (work) => work(coordinator)),
-      useOwn: () => coordinator.use(META, false),
+      useOwn: () => coordinator.use(META_SHARD, false),
       changeEvents: (namespaceId, change) => {
         const changes = this.topics.changesOf(coordinator);
         if (change.kind === "batch") changes.addBatch(namespaceId, change.batch);
@@ -311,7 +311,7 @@ export class Shards implements OtherShards {
   report(): Promise<ShardReport[]> {
     const { map } = this.routes;
     return Promise.all(
-      firstShards(processesNeeded(this.#own.shard.tip)).map(async (shard) => {
+      shardNumbers(processesNeeded(this.#own.shard.tip)).map(async (shard) => {
         const asked = this.#service.call(shard, "figures").catch(() => undefined);
         const figures = await within(this.#own.clock, REPORT_MS_MAX, asked);
         const topics = this.topics.countOn(shard);

@@ -65,7 +65,7 @@ export type Mutation =
   | { readonly kind: "deleteRange"; readonly start: Key; readonly end: Key | undefined };
 
 /** Returns the number of rows that the next slice of a flush needs to keep up with new writes. */
-export type Pace = () => number;
+export type FlushPace = () => number;
 
 export interface BaseTreeStats {
   /** The size of the files on disk. `bytesUsed` estimates the part that rows occupy. */
@@ -92,7 +92,7 @@ export interface BaseTree extends ReadView {
    * last slice advances `appliedIndex`. A crash between slices leaves rows of later records in the
    * tree, which replaying those records corrects.
    */
-  write(mutations: Iterable<Mutation>, appliedIndex: LogIndex, pace?: Pace): Promise<void>;
+  write(mutations: Iterable<Mutation>, appliedIndex: LogIndex, pace?: FlushPace): Promise<void>;
   snapshot(): TreeSnapshot;
   stats(): BaseTreeStats;
   close(): Promise<void>;

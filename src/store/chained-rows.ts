@@ -2,18 +2,18 @@
 import type { RangeOptions, Row } from "./base-tree.ts";
 
 /** Opens one part of a chained scan, which returns at most `limit` rows. */
-export type RowsPart = (limit: number) => Iterable<Row>;
+export type ScanOpener = (limit: number) => Iterable<Row>;
 
 const finished: IteratorResult<Row, undefined> = { done: true, value: undefined };
 
 /** The rows of a chained scan. They can be iterated only once. */
 export class ChainedRows implements IterableIterator<Row> {
-  readonly #parts: Iterator<RowsPart>;
+  readonly #parts: Iterator<ScanOpener>;
   #rows: Iterator<Row> | undefined = undefined;
   #left: number;
 
   /** `parts` come in the direction of the scan, and are closed when it ends. */
-  constructor(parts: Iterator<RowsPart>, { limit }: RangeOptions) {
+  constructor(parts: Iterator<ScanOpener>, { limit }: RangeOptions) {
     this.#parts = parts;
     this.#left = limit ?? Number.POSITIVE_INFINITY;
   }

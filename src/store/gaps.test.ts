@@ -4,7 +4,7 @@ import type { TestContext } from "node:test";
 import { logIndex } from "../base/ids.ts";
 import type { ReadView } from "./base-tree.ts";
 import { openMemoryTree } from "./memory/memory-tree.ts";
-import { OrderCursor } from "./memtable/key-order.ts";
+import { KeyOrderCursor } from "./memtable/key-order.ts";
 import { Store } from "./store.ts";
 
 const COUNT = 2_000;
@@ -18,9 +18,9 @@ async function filled(t: TestContext, isFlushed: boolean) {
   if (isFlushed) store.freeze(logIndex(1));
   await store.flush(logIndex(1));
   const steps = { count: 0 };
-  const { advance } = OrderCursor.prototype;
-  t.after(() => void (OrderCursor.prototype.advance = advance));
-  OrderCursor.prototype.advance = function () {
+  const { advance } = KeyOrderCursor.prototype;
+  t.after(() => void (KeyOrderCursor.prototype.advance = advance));
+  KeyOrderCursor.prototype.advance = function () {
     steps.count++;
     advance.call(this);
   };

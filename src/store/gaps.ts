@@ -10,15 +10,15 @@
  */
 import type { Key } from "../base/key.ts";
 import { OrderedTree, TreeCursor } from "./ordered-tree.ts";
-import { firstVisible, hideRange, hides, lastVisible } from "./range-tombstones.ts";
-import type { HiddenRanges, Span } from "./range-tombstones.ts";
+import { firstVisibleSpan, hideRange, isKeyHidden, lastVisibleSpan } from "./range-tombstones.ts";
+import type { HiddenRanges, KeySpan } from "./range-tombstones.ts";
 
 /** The minimum number of tombstones in a gap. Stepping over fewer is cheaper than a seek. */
 export const GAP_ROWS_MIN = 8;
 /** At this number all gaps are discarded, since most of them are then fragments left by puts. */
 const GAPS_MAX = 16_384;
 
-export class Gaps {
+export class TombstoneGaps {
   #ranges: OrderedTree<Key | null>;
 
   constructor(ranges = new OrderedTree<Key | null>()) {
@@ -30,17 +30,17 @@ export class Gaps {
     return this.#ranges.current;
   }
 
-  copy(): Gaps {
-    return new Gaps(new OrderedTree(this.#ranges.capture(), this.#ranges.size));
+  copy(): TombstoneGaps {
+    return new TombstoneGaps(new OrderedTree(this.#ranges.capture(), this.#ranges.size));
   }
 
-  add({ start, end }: Span): void {
+  add({ start, end }: KeySpan): void {
     if (this.#ranges.size >= GAPS_MAX) this.#ranges = new OrderedTree();
     hideRange(this.#ranges, start, end);
   }
 
   has(key: Key): boolean {
-    return this.#ranges.size > 0 && hides(this.#ranges.floor(key), key);
+    return this.#ranges.size > 0 && isKeyHidden(this.#ranges.floor(key), key);
   }
 
   /** Removes a newly written key from the gap that contains it, if any. */
@@ -61,13 +61,13 @@ export class Gaps {
    * Trims the gap, if any, at which a scan of `span` would start. Returns undefined if nothing is
    * left.
    */
-  skip(span: Span, reverse: boolean): Span | undefined {
+  skip(span: KeySpan, reverse: boolean): KeySpan | undefined {
     if (reverse) {
-      const last = lastVisible([this.current], span);
+      const last = lastVisibleSpan([this.current], span);
       return last && { start: span.start, end: last.end };
     }
     if (!this.has(span.start)) return span;
-    const first = firstVisible([this.current], span);
+    const first = firstVisibleSpan([this.current], span);
     return first && { start: first.start, end: span.end };
   }
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Key } from "../base/key.ts";
 import type { RangeOptions, ReadView, Row } from "./base-tree.ts";
-import { Layer, LayeredView } from "./layered-view.ts";
+import { MemtableLayer, LayeredView } from "./layered-view.ts";
 import { Memtable } from "./memtable.ts";
 
 const bytes = (text: string): Uint8Array => Buffer.from(text);
@@ -37,7 +37,7 @@ function layered(base: ReadView, ...memtables: readonly Memtable[]): LayeredView
   const [top = new Memtable(), ...below] = memtables;
   return new LayeredView(
     top.image(),
-    below.map((table) => new Layer(table.image())),
+    below.map((table) => new MemtableLayer(table.image())),
     base,
   );
 }
@@ -94,10 +94,10 @@ test("LayeredView: leaving a scan early closes the base tree's cursor", () => {
   assert.equal(base.rangesClosed, 2);
 });
 
-test("Layer: after drop(), reads fall through to the layers below", () => {
+test("MemtableLayer: after drop(), reads fall through to the layers below", () => {
   const memtable = new Memtable();
   memtable.set("001", bytes("layer"));
-  const layer = new Layer(memtable.image());
+  const layer = new MemtableLayer(memtable.image());
   const view = new LayeredView(new Memtable().image(), [layer], new CountingBase());
   assert.equal(view.get("001")?.toString(), "layer");
   layer.drop();

@@ -14,16 +14,16 @@ import type { Entry, RangeOptions, ReadView, Row } from "./base-tree.ts";
 import { ownedRow } from "./borrowed-row.ts";
 import { GAP_ROWS_MIN } from "./gaps.ts";
 import type { LayerImage } from "./layer-image.ts";
-import { isWithin, MergedRows, VisibleSource } from "./merged-rows.ts";
-import type { EntrySource, Tombstones } from "./merged-rows.ts";
-import { emptyImage } from "./memtable.ts";
+import { spanContains, MergedRows, VisibleSource } from "./merged-rows.ts";
+import type { EntrySource, TombstoneObserver } from "./merged-rows.ts";
+import { emptyMemtableImage } from "./memtable.ts";
 import type { MemtableImage } from "./memtable.ts";
-import type { HiddenRanges, Span } from "./range-tombstones.ts";
+import type { HiddenRanges, KeySpan } from "./range-tombstones.ts";
 
 /**
  * Holds a frozen memtable in the stack of layers. It becomes empty once the memtable is flushed.
  */
-export class Layer {
+export class MemtableLayer {
   #image: MemtableImage;
 
   constructor(image: MemtableImage) {
@@ -36,18 +36,18 @@ export class Layer {
 
   /** Frees the memtable after its flush. Reads then fall through to the base tree. */
   drop(): void {
-    this.#image = emptyImage;
+    this.#image = emptyMemtableImage;
   }
 }
 
 /** Looks `key` up in the frozen layers and the base tree. */
-export function getBelow(
-  layers: readonly Layer[],
+export function getFromLowerLayers(
+  layers: readonly MemtableLayer[],
   base: ReadView,
   key: Key,
 ): Uint8Array | undefined {
   for (let i = 0; i < layers.length; i++) {
-    const entry = (layers[i] as Layer).image.lookup(key);
+    const entry = (layers[i] as MemtableLayer).image.lookup(key);
     if (entry !== undefined) return entry ?? undefined;
   }
   return base.get(key);
@@ -58,10 +58,10 @@ export function getBelow(
  */
 export class LayeredView<Top extends LayerImage = LayerImage> implements ReadView {
   readonly top: Top;
-  readonly layers: readonly Layer[];
+  readonly layers: readonly MemtableLayer[];
   readonly base: ReadView;
 
-  constructor(top: Top, layers: readonly Layer[], base: ReadView) {
+  constructor(top: Top, layers: readonly MemtableLayer[], base: ReadView) {
     this.top = top;
     this.layers = layers;
     this.base = base;
@@ -70,7 +70,7 @@ export class LayeredView<Top extends LayerImage = LayerImage> implements ReadVie
   get(key: Key): Uint8Array | undefined {
     const entry = this.top.lookup(key);
     if (entry !== undefined) return entry ?? undefined;
-    return getBelow(this.layers, this.base, key);
+    return getFromLowerLayers(this.layers, this.base, key);
   }
 
   range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
@@ -96,7 +96,7 @@ class BaseSource implements EntrySource {
     return this.#row?.[1];
   }
 
-  seek(span: Span): void {
+  seek(span: KeySpan): void {
     this.close();
     this.#rows = this.#base.range(span.start, span.end, this.#options)[Symbol.iterator]();
     this.advance();
@@ -125,9 +125,9 @@ class BaseSource implements EntrySource {
 }
 
 /** Opens the cursors of one scan, and tracks consecutive tombstones in order to record gaps. */
-class LayeredScan implements Tombstones {
+class LayeredScan implements TombstoneObserver {
   readonly #view: LayeredView;
-  readonly #span: Span;
+  readonly #span: KeySpan;
   readonly #options: RangeOptions;
   readonly #reverse: boolean;
   /**
@@ -140,7 +140,7 @@ class LayeredScan implements Tombstones {
   #lastTombstone: Key = "";
   #tombstones = 0;
 
-  constructor(view: LayeredView, span: Span, options: RangeOptions) {
+  constructor(view: LayeredView, span: KeySpan, options: RangeOptions) {
     this.#view = view;
     this.#span = span;
     this.#options = options;
@@ -149,10 +149,10 @@ class LayeredScan implements Tombstones {
 
   open(): EntrySource[] {
     const { top, layers, base } = this.#view;
-    let span: Span | undefined = this.#span;
+    let span: KeySpan | undefined = this.#span;
     let hidden: HiddenRanges[] = [];
     for (let layer = -1; layer < layers.length; layer++) {
-      const image = layer < 0 ? top : (layers[layer] as Layer).image;
+      const image = layer < 0 ? top : (layers[layer] as MemtableLayer).image;
       if (image.gaps !== undefined) span = image.gaps.skip(span, this.#reverse);
       if (span === undefined) return this.#sources;
       if (image.entryCount > 0 || image.gaps !== undefined) {
@@ -193,16 +193,16 @@ class LayeredScan implements Tombstones {
     this.#lastRow = row;
   }
 
-  #add(source: EntrySource, hidden: readonly HiddenRanges[], span: Span): void {
+  #add(source: EntrySource, hidden: readonly HiddenRanges[], span: KeySpan): void {
     const visible = hidden.length === 0 ? source : new VisibleSource(source, hidden, this.#reverse);
     visible.seek(span);
     this.#sources.push(visible);
   }
 
-  #jump(sources: readonly EntrySource[], rest: Span | undefined): void {
+  #jump(sources: readonly EntrySource[], rest: KeySpan | undefined): void {
     for (const source of sources) {
       if (rest === undefined) source.close();
-      else if (source.key !== undefined && !isWithin(rest, source.key)) source.seek(rest);
+      else if (source.key !== undefined && !spanContains(rest, source.key)) source.seek(rest);
     }
   }
 }

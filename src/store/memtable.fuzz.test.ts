@@ -8,7 +8,7 @@ import type { Row } from "./base-tree.ts";
 import { LayeredView } from "./layered-view.ts";
 import { Memtable } from "./memtable.ts";
 import type { MemtableImage } from "./memtable.ts";
-import { packed } from "./packed-key.ts";
+import { packKey } from "./packed-key.ts";
 
 const nothing = { get: () => undefined, range: () => [] };
 const prefixes = ["a", "a\0\0\0\0", "user:0000000", "\xff\xff\xff", "z".repeat(301)];
@@ -75,7 +75,7 @@ test("Memtable: images and open scans agree with a map while writes continue", (
 test("Memtable finds keys that were chosen to collide", () => {
   const keys: Key[] = [];
   for (let n = 0; keys.length < 200; n++) {
-    if ((packed(`k${n}`).hash & 0x3fe) === 0) keys.push(`k${n}`);
+    if ((packKey(`k${n}`).hash & 0x3fe) === 0) keys.push(`k${n}`);
   }
   const absent = keys.pop() ?? assert.fail();
   const memtable = new Memtable();

@@ -11,22 +11,22 @@
  */
 import type { Key } from "../base/key.ts";
 import type { Entry } from "./base-tree.ts";
-import { GAP_ROWS_MIN, Gaps } from "./gaps.ts";
+import { GAP_ROWS_MIN, TombstoneGaps } from "./gaps.ts";
 import type { LayerImage } from "./layer-image.ts";
 import { RowsCursor, SpanCursor } from "./memtable/rows-cursor.ts";
 import {
   DELETED,
   rowOverheadBytes,
-  SWEPT,
+  RANGE_DELETED,
   UNWRITTEN,
   VersionedRows,
 } from "./memtable/versioned-rows.ts";
 import type { RowsReader } from "./memtable/versioned-rows.ts";
 import type { EntrySource } from "./merged-rows.ts";
 import { OrderedTree, treeFloor } from "./ordered-tree.ts";
-import { packed, PackedKey } from "./packed-key.ts";
-import { firstVisible, hideRange, hides } from "./range-tombstones.ts";
-import type { HiddenRanges, Span } from "./range-tombstones.ts";
+import { packKey, PackedKey } from "./packed-key.ts";
+import { firstVisibleSpan, hideRange, isKeyHidden } from "./range-tombstones.ts";
+import type { HiddenRanges, KeySpan } from "./range-tombstones.ts";
 
 /** The estimated memory of a deleted range: two short strings on the heap and their tree slots. */
 const RANGE_BYTES = 480;
@@ -53,11 +53,15 @@ export class MemtableImage implements LayerImage, RowsReader {
   readonly hiddenCount: number;
   readonly bytes: number;
   readonly rowBytes: number;
-  gaps: Gaps | undefined;
+  gaps: TombstoneGaps | undefined;
   shortcuts: RowsReader["shortcuts"];
   readonly #memtable: Memtable;
 
-  constructor(memtable: Memtable, hidden: OrderedTree<Key | null>, gaps: Gaps | undefined) {
+  constructor(
+    memtable: Memtable,
+    hidden: OrderedTree<Key | null>,
+    gaps: TombstoneGaps | undefined,
+  ) {
     this.#memtable = memtable;
     this.rows = memtable.rows;
     this.version = this.rows.pin();
@@ -72,22 +76,22 @@ export class MemtableImage implements LayerImage, RowsReader {
   lookup(key: Key): Entry | undefined {
     const entry = entryOf(this.rows, key, this);
     if (entry !== undefined || this.hidden === undefined) return entry;
-    return hides(treeFloor(this.hidden, key), key) ? null : undefined;
+    return isKeyHidden(treeFloor(this.hidden, key), key) ? null : undefined;
   }
 
   openCursor(reverse: boolean): EntrySource {
     return new RowsCursor(this.rows, this, reverse);
   }
 
-  addGap(gap: Span, tombstones: number): void {
-    (this.gaps ??= new Gaps()).add(gap);
+  addGap(gap: KeySpan, tombstones: number): void {
+    (this.gaps ??= new TombstoneGaps()).add(gap);
     const isWorthIt = this.rows.writesSince(this.version) <= tombstones * WRITES_PER_TOMBSTONE;
     if (isWorthIt) this.#memtable.addGap(gap, this.version);
   }
 }
 
 function entryOf(rows: VersionedRows, key: Key, reader?: RowsReader): Entry | undefined {
-  const id = rows.keys.find(packed(key));
+  const id = rows.keys.find(packKey(key));
   const length = id === 0 ? UNWRITTEN : rows.lengthOf(id, reader);
   if (length >= 0) return rows.valueFound(length);
   return length === UNWRITTEN ? undefined : null;
@@ -96,7 +100,7 @@ function entryOf(rows: VersionedRows, key: Key, reader?: RowsReader): Entry | un
 export class Memtable {
   readonly rows: VersionedRows;
   readonly #hidden: OrderedTree<Key | null>;
-  #gaps: Gaps | undefined;
+  #gaps: TombstoneGaps | undefined;
   #image: MemtableImage | undefined;
 
   /** Creates an empty memtable, or a copy of the state in `image`. */
@@ -123,13 +127,13 @@ export class Memtable {
   lookup(key: Key): Entry | undefined {
     const entry = entryOf(this.rows, key);
     if (entry !== undefined || this.#hidden.size === 0) return entry;
-    return hides(this.#hidden.floor(key), key) ? null : undefined;
+    return isKeyHidden(this.#hidden.floor(key), key) ? null : undefined;
   }
 
   /** Sets the entry of a key. The value may be kept, so it must not change any more. */
   set(key: Key, entry: Entry): void {
     this.#image = undefined;
-    const id = this.rows.idFor(packed(key));
+    const id = this.rows.idFor(packKey(key));
     if (entry === null) return this.rows.mark(id, DELETED);
     this.rows.put(id, entry);
     this.#gaps?.exclude(key);
@@ -144,9 +148,9 @@ export class Memtable {
   }
 
   /** Records a gap that a reader found at `version`, excluding the keys that were put since. */
-  addGap(gap: Span, version: number): void {
+  addGap(gap: KeySpan, version: number): void {
     const { rows } = this;
-    const gaps = (this.#gaps ??= new Gaps());
+    const gaps = (this.#gaps ??= new TombstoneGaps());
     gaps.add(gap);
     if (version === rows.version) return;
     gapStart.pack(gap.start);
@@ -167,22 +171,22 @@ export class Memtable {
    * Marks the entries in a range as removed. It skips known gaps, because models repeatedly delete
    * growing ranges with the same start.
    */
-  #sweep({ start, end }: Span): void {
+  #sweep({ start, end }: KeySpan): void {
     const { rows } = this;
     const gaps = this.#gaps === undefined ? [] : [this.#gaps.current];
     const cursor = new SpanCursor(rows);
     let count = 0;
     let again = 0;
     let last = 0;
-    let part = firstVisible(gaps, { start, end });
+    let part = firstVisibleSpan(gaps, { start, end });
     while (part !== undefined) {
       for (cursor.seek(part); cursor.id !== 0; cursor.advance()) {
         last = cursor.id;
         count++;
-        if (rows.lengthOf(last) >= DELETED) rows.mark(last, SWEPT);
+        if (rows.lengthOf(last) >= DELETED) rows.mark(last, RANGE_DELETED);
         else again++;
       }
-      part = part.end === end ? undefined : firstVisible(gaps, { start: part.end as Key, end });
+      part = part.end === end ? undefined : firstVisibleSpan(gaps, { start: part.end as Key, end });
     }
     if (count < (again > 0 ? GAP_ROWS_MIN : SWEPT_ROWS_MIN)) return;
     this.addGap({ start, end: `${rows.keys.keyOf(last)}\0` }, rows.version);
@@ -190,4 +194,4 @@ export class Memtable {
 }
 
 /** The image of a memtable that nothing was written to. */
-export const emptyImage = new Memtable().image();
+export const emptyMemtableImage = new Memtable().image();

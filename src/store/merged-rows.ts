@@ -4,8 +4,8 @@
  */
 import type { Key } from "../base/key.ts";
 import type { RangeOptions, Row } from "./base-tree.ts";
-import { firstVisible, lastVisible } from "./range-tombstones.ts";
-import type { HiddenRanges, Span } from "./range-tombstones.ts";
+import { firstVisibleSpan, lastVisibleSpan } from "./range-tombstones.ts";
+import type { HiddenRanges, KeySpan } from "./range-tombstones.ts";
 import { unreadableRow } from "./unreadable-row.ts";
 
 /** A cursor over the entries of one layer. `key` is undefined at the end. */
@@ -13,7 +13,7 @@ export interface EntrySource {
   readonly key: Key | undefined;
   readonly value: Uint8Array | null | undefined;
   /** Goes to the first entry of the span in the scan's direction; advance() stays inside it. */
-  seek(span: Span): void;
+  seek(span: KeySpan): void;
   advance(): void;
   /**
    * Keeps the current value valid across further reads. Sources whose values stay valid omit this
@@ -24,7 +24,7 @@ export interface EntrySource {
 }
 
 /** Observes the sequences of consecutive tombstones in a scan. */
-export interface Tombstones {
+export interface TombstoneObserver {
   /**
    * Called when the scan reaches a tombstone in `source`. It may move sources past further deleted
    * rows.
@@ -39,9 +39,9 @@ export class VisibleSource implements EntrySource {
   readonly #source: EntrySource;
   readonly #hidden: readonly HiddenRanges[];
   readonly #reverse: boolean;
-  #span: Span = { start: "", end: "" };
+  #span: KeySpan = { start: "", end: "" };
   /** The part of the span around the current key in which nothing is hidden. */
-  #gap: Span = this.#span;
+  #gap: KeySpan = this.#span;
 
   constructor(source: EntrySource, hidden: readonly HiddenRanges[], reverse: boolean) {
     this.#source = source;
@@ -57,7 +57,7 @@ export class VisibleSource implements EntrySource {
     return this.#source.value;
   }
 
-  seek(span: Span): void {
+  seek(span: KeySpan): void {
     this.#span = span;
     this.#gap = { start: "", end: "" };
     this.#source.seek(span);
@@ -84,20 +84,20 @@ export class VisibleSource implements EntrySource {
   #skipHidden(): void {
     for (;;) {
       const { key } = this.#source;
-      if (key === undefined || isWithin(this.#gap, key)) return;
+      if (key === undefined || spanContains(this.#gap, key)) return;
       const { start, end } = this.#span;
       const gap = this.#reverse
-        ? lastVisible(this.#hidden, { start, end: key + "\0" })
-        : firstVisible(this.#hidden, { start: key, end });
+        ? lastVisibleSpan(this.#hidden, { start, end: key + "\0" })
+        : firstVisibleSpan(this.#hidden, { start: key, end });
       if (gap === undefined) return this.#source.close();
       this.#gap = gap;
-      if (isWithin(gap, key)) return;
+      if (spanContains(gap, key)) return;
       this.#source.seek(this.#reverse ? { start, end: gap.end } : { start: gap.start, end });
     }
   }
 }
 
-export function isWithin(span: Span, key: Key): boolean {
+export function spanContains(span: KeySpan, key: Key): boolean {
   return key >= span.start && (span.end === undefined || key < span.end);
 }
 
@@ -106,12 +106,12 @@ export class MergedRows implements IterableIterator<Row> {
   readonly #open: () => EntrySource[];
   readonly #reverse: boolean;
   readonly #where: RangeOptions["where"];
-  readonly #tombstones: Tombstones | undefined;
+  readonly #tombstones: TombstoneObserver | undefined;
   #left: number;
   #sources: EntrySource[] | undefined = undefined;
 
   /** `open` gives the sources, newest first, each at its first entry in the scan's direction. */
-  constructor(open: () => EntrySource[], options: RangeOptions, tombstones?: Tombstones) {
+  constructor(open: () => EntrySource[], options: RangeOptions, tombstones?: TombstoneObserver) {
     this.#open = open;
     this.#tombstones = tombstones;
     this.#reverse = options.reverse ?? false;

@@ -4,7 +4,7 @@
  */
 import type { Key } from "../base/key.ts";
 
-export interface Damage {
+export interface StorageDamage {
   readonly file: string;
   /** The key that was being read, if it is known. */
   readonly key: Key | undefined;
@@ -13,4 +13,4 @@ export interface Damage {
 }
 
 /** Returns a readable name of the damaged row, or undefined if none is known. */
-export type NameDamage = (damage: Damage) => string | undefined;
+export type DamageNamer = (damage: StorageDamage) => string | undefined;

@@ -146,7 +146,7 @@ export class OrderedTree<V> {
   /** Sets the value of `key` and returns the one it replaced, if any. */
   set(key: Key, value: V): V | undefined {
     this.#edit ??= {};
-    const root = this.#own(this.#root);
+    const root = this.#makeMutable(this.#root);
     const right = this.#setIn(root, key, value);
     if (right === undefined) {
       this.#root = root;
@@ -166,7 +166,7 @@ export class OrderedTree<V> {
   deleteRange(start: Key, end: Key | undefined, onRemoved: (key: Key, value: V) => void): void {
     if (end !== undefined && end <= start) return;
     this.#edit ??= {};
-    let root = this.#own(this.#root);
+    let root = this.#makeMutable(this.#root);
     this.#removeIn(root, { start, end, onRemoved });
     while (root.children !== undefined && root.children.length === 1) {
       root = root.children[0] as TreeNode<V>;
@@ -174,7 +174,7 @@ export class OrderedTree<V> {
     this.#root = root.keys.length === 0 ? emptyLeaf<V>() : root;
   }
 
-  #own(node: TreeNode<V>): TreeNode<V> {
+  #makeMutable(node: TreeNode<V>): TreeNode<V> {
     const edit = this.#edit as EditToken;
     if (node.edit === edit) return node;
     return new TreeNode(edit, {
@@ -191,7 +191,7 @@ export class OrderedTree<V> {
     if (node.children === undefined) return this.#setInLeaf(node, key, value);
     const position = childPosition(node.keys, key);
     const before = node.children[position] as TreeNode<V>;
-    const child = this.#own(before);
+    const child = this.#makeMutable(before);
     if (child !== before) node.children[position] = child;
     const right = this.#setIn(child, key, value);
     if (right === undefined) return undefined;
@@ -240,7 +240,7 @@ export class OrderedTree<V> {
     if (node.children === undefined) {
       const from = lowerBound(node.keys, start);
       const to = end === undefined ? node.keys.length : lowerBound(node.keys, end);
-      this.#tellRemoved(node, { ...range, from, to });
+      this.#reportRemoved(node, { ...range, from, to });
       node.keys.splice(from, to - from);
       node.values.splice(from, to - from);
       return;
@@ -251,10 +251,10 @@ export class OrderedTree<V> {
     for (let i = first; i <= last; i++) {
       let child = node.children[i] as TreeNode<V>;
       if (i > first && i < last) {
-        this.#tellAllRemoved(child, range.onRemoved);
+        this.#reportAllRemoved(child, range.onRemoved);
         continue;
       }
-      child = this.#own(child);
+      child = this.#makeMutable(child);
       this.#removeIn(child, range);
       if (child.keys.length === 0) continue;
       node.keys[kept] = node.keys[i] as Key;
@@ -265,18 +265,18 @@ export class OrderedTree<V> {
     node.children.splice(kept, last + 1 - kept);
   }
 
-  #tellRemoved(leaf: TreeNode<V>, removed: RemovedSlots<V>): void {
+  #reportRemoved(leaf: TreeNode<V>, removed: RemovedSlots<V>): void {
     for (let i = removed.from; i < removed.to; i++) {
       removed.onRemoved(leaf.keys[i] as Key, leaf.values[i] as V);
     }
     this.#size -= removed.to - removed.from;
   }
 
-  #tellAllRemoved(node: TreeNode<V>, onRemoved: (key: Key, value: V) => void): void {
+  #reportAllRemoved(node: TreeNode<V>, onRemoved: (key: Key, value: V) => void): void {
     if (node.children !== undefined) {
-      for (const child of node.children) this.#tellAllRemoved(child, onRemoved);
+      for (const child of node.children) this.#reportAllRemoved(child, onRemoved);
     } else {
-      this.#tellRemoved(node, { from: 0, to: node.keys.length, onRemoved });
+      this.#reportRemoved(node, { from: 0, to: node.keys.length, onRemoved });
     }
   }
 }

@@ -17,13 +17,13 @@ const PACKED_BYTES_MAX = keyBytesMax + 1;
 const SIGN = -0x80000000;
 
 /** Returns the number of words in a packed key of `length` bytes, including the length word. */
-export function packedWords(length: number): number {
+export function packedWordCount(length: number): number {
   return (length + 7) >> 2;
 }
 
 /** A reusable buffer that holds one packed key and its hash, for lookups. */
 export class PackedKey {
-  readonly words = new Int32Array(packedWords(PACKED_BYTES_MAX));
+  readonly words = new Int32Array(packedWordCount(PACKED_BYTES_MAX));
   wordCount = 1;
   hash = 0;
   text: Key = "";
@@ -66,7 +66,7 @@ export class PackedKey {
   compare(other: Int32Array, at: number, sharedBytes = 0): number {
     const { words } = this;
     const otherLength = other[at] as number;
-    const end = Math.min(this.wordCount, packedWords(otherLength));
+    const end = Math.min(this.wordCount, packedWordCount(otherLength));
     for (let i = 1 + (sharedBytes >> 2); i < end; i++) {
       const own = words[i] as number;
       const theirs = other[at + i] as number;
@@ -93,11 +93,11 @@ const current = new PackedKey();
  * Packs a key into a shared buffer, which is valid until the next call. Consecutive calls with the
  * same key, such as lookups in several layers and a write, pack it only once.
  */
-export function packed(key: Key): PackedKey {
+export function packKey(key: Key): PackedKey {
   return current.pack(key);
 }
 
-const unpackedBytes = Buffer.alloc(4 * packedWords(PACKED_BYTES_MAX));
+const unpackedBytes = Buffer.alloc(4 * packedWordCount(PACKED_BYTES_MAX));
 const unpackedWords = new DataView(unpackedBytes.buffer, unpackedBytes.byteOffset);
 
 export function unpackKey(words: Int32Array, at: number): Key {
@@ -109,8 +109,8 @@ export function unpackKey(words: Int32Array, at: number): Key {
 }
 
 /** Returns the four bytes of a key at `offset`, as a signed number with the same sort order. */
-export function keyHead(words: Int32Array, at: number, offset: number): number {
-  const end = at + packedWords(words[at] as number);
+export function sortableKeyWord(words: Int32Array, at: number, offset: number): number {
+  const end = at + packedWordCount(words[at] as number);
   const first = at + 1 + (offset >> 2);
   const shift = 8 * (offset & 3);
   const high = first < end ? (words[first] as number) << shift : 0;
@@ -119,9 +119,9 @@ export function keyHead(words: Int32Array, at: number, offset: number): number {
 }
 
 /** Length of the common prefix of two keys, in bytes. */
-export function sharedPrefix(words: Int32Array, a: number, b: number): number {
+export function sharedPrefixLength(words: Int32Array, a: number, b: number): number {
   const length = Math.min(words[a] as number, words[b] as number);
-  for (let i = 1; i < packedWords(length); i++) {
+  for (let i = 1; i < packedWordCount(length); i++) {
     const difference = (words[a + i] as number) ^ (words[b + i] as number);
     if (difference !== 0) return Math.min(length, 4 * (i - 1) + (Math.clz32(difference) >> 3));
   }

@@ -9,4 +9,4 @@ export const PREFETCH_ROWS = 64;
 /**
  * Prefetch loops store their result here, so that the compiler does not remove them as dead code.
  */
-export const prefetched = { sum: 0 };
+export const prefetchSink = { sum: 0 };

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { Key } from "../base/key.ts";
 import { OrderedTree, TreeCursor } from "./ordered-tree.ts";
-import { firstVisible, hideRange, hides, lastVisible } from "./range-tombstones.ts";
+import { firstVisibleSpan, hideRange, isKeyHidden, lastVisibleSpan } from "./range-tombstones.ts";
 
 type Range = readonly [start: Key, end: Key | undefined];
 
@@ -102,16 +102,16 @@ test("hideRange() keeps ranges disjoint and merges those that overlap or touch",
   for (const { add, result } of cases) assert.deepEqual(rangesOf(hiddenRanges(add)), result);
 });
 
-test("hides() includes the start of a range and excludes its end", () => {
+test("isKeyHidden() includes the start of a range and excludes its end", () => {
   const tree = hiddenRanges([
     ["b", "d"],
     ["f", undefined],
   ]);
-  const hidden = ["a", "b", "c", "d", "e", "f", "z"].filter((k) => hides(tree.floor(k), k));
+  const hidden = ["a", "b", "c", "d", "e", "f", "z"].filter((k) => isKeyHidden(tree.floor(k), k));
   assert.deepEqual(hidden, ["b", "c", "f", "z"]);
 });
 
-test("firstVisible() and lastVisible() find the gaps that several sets leave", () => {
+test("firstVisibleSpan() and lastVisibleSpan() find the gaps that several sets leave", () => {
   const sets = [
     hiddenRanges([
       ["b", "d"],
@@ -122,18 +122,18 @@ test("firstVisible() and lastVisible() find the gaps that several sets leave", (
       ["k", "m"],
     ]).capture(),
   ];
-  assert.deepEqual(firstVisible(sets, { start: "c", end: "z" }), { start: "f", end: "h" });
-  assert.deepEqual(firstVisible(sets, { start: "a", end: "z" }), { start: "a", end: "b" });
-  assert.deepEqual(firstVisible(sets, { start: "m", end: undefined }), {
+  assert.deepEqual(firstVisibleSpan(sets, { start: "c", end: "z" }), { start: "f", end: "h" });
+  assert.deepEqual(firstVisibleSpan(sets, { start: "a", end: "z" }), { start: "a", end: "b" });
+  assert.deepEqual(firstVisibleSpan(sets, { start: "m", end: undefined }), {
     start: "m",
     end: undefined,
   });
-  assert.equal(firstVisible(sets, { start: "b", end: "f" }), undefined);
-  assert.deepEqual(lastVisible(sets, { start: "a", end: "l" }), { start: "f", end: "h" });
-  assert.deepEqual(lastVisible(sets, { start: "a", end: undefined }), {
+  assert.equal(firstVisibleSpan(sets, { start: "b", end: "f" }), undefined);
+  assert.deepEqual(lastVisibleSpan(sets, { start: "a", end: "l" }), { start: "f", end: "h" });
+  assert.deepEqual(lastVisibleSpan(sets, { start: "a", end: undefined }), {
     start: "m",
     end: undefined,
   });
-  assert.deepEqual(lastVisible(sets, { start: "a", end: "e" }), { start: "a", end: "b" });
-  assert.equal(lastVisible(sets, { start: "b", end: "f" }), undefined);
+  assert.deepEqual(lastVisibleSpan(sets, { start: "a", end: "e" }), { start: "a", end: "b" });
+  assert.equal(lastVisibleSpan(sets, { start: "b", end: "f" }), undefined);
 });

@@ -14,13 +14,13 @@ import type { OrderedTree, TreeNode } from "./ordered-tree.ts";
 export type HiddenRanges = TreeNode<Key | null>;
 
 /** The keys with start <= key < end. An undefined `end` means that there is no upper bound. */
-export interface Span {
+export interface KeySpan {
   readonly start: Key;
   readonly end: Key | undefined;
 }
 
 /** Returns whether `key` is hidden, given the end of the last range that starts at or before it. */
-export function hides(floorEnd: Key | null | undefined, key: Key): boolean {
+export function isKeyHidden(floorEnd: Key | null | undefined, key: Key): boolean {
   return floorEnd === null || (floorEnd !== undefined && key < floorEnd);
 }
 
@@ -55,7 +55,10 @@ function later(a: Key | null, b: Key | null): Key | null {
 function ignore(): void {}
 
 /** Returns the first part of `span` that none of the sets hides. */
-export function firstVisible(sets: readonly HiddenRanges[], span: Span): Span | undefined {
+export function firstVisibleSpan(
+  sets: readonly HiddenRanges[],
+  span: KeySpan,
+): KeySpan | undefined {
   let start = span.start;
   for (let moved = true; moved;) {
     moved = false;
@@ -78,7 +81,7 @@ export function firstVisible(sets: readonly HiddenRanges[], span: Span): Span | 
 }
 
 /** Returns the last part of `span` that none of the sets hides. */
-export function lastVisible(sets: readonly HiddenRanges[], span: Span): Span | undefined {
+export function lastVisibleSpan(sets: readonly HiddenRanges[], span: KeySpan): KeySpan | undefined {
   let end = span.end;
   for (let moved = true; moved;) {
     moved = false;

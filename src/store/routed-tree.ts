@@ -17,7 +17,7 @@ import type {
   BaseTree,
   BaseTreeStats,
   Mutation,
-  Pace,
+  FlushPace,
   RangeOptions,
   ReadView,
   Row,
@@ -25,8 +25,8 @@ import type {
 } from "./base-tree.ts";
 import { ImageMutations } from "./memtable/image-mutations.ts";
 import { ChainedRows } from "./chained-rows.ts";
-import type { RowsPart } from "./chained-rows.ts";
-import type { Span } from "./range-tombstones.ts";
+import type { ScanOpener } from "./chained-rows.ts";
+import type { KeySpan } from "./range-tombstones.ts";
 
 export interface RoutedTreeParts {
   readonly main: BaseTree;
@@ -36,7 +36,7 @@ export interface RoutedTreeParts {
 }
 
 /** A key range and the tree that stores it. */
-interface Route extends Span {
+interface Route extends KeySpan {
   readonly isRouted: boolean;
 }
 
@@ -64,7 +64,7 @@ class RoutedView implements ReadView {
     }
     const { reverse = false } = options;
     const ordered = reverse ? parts.toReversed() : parts;
-    const rows = ordered.map((part): RowsPart => {
+    const rows = ordered.map((part): ScanOpener => {
       return (limit) => this.#view(part).range(part.start, part.end, { reverse, limit });
     });
     return new ChainedRows(rows.values(), options);
@@ -121,7 +121,11 @@ export class RoutedTree implements BaseTree {
     return this.#view.range(start, end, options);
   }
 
-  async write(mutations: Iterable<Mutation>, appliedIndex: LogIndex, pace?: Pace): Promise<void> {
+  async write(
+    mutations: Iterable<Mutation>,
+    appliedIndex: LogIndex,
+    pace?: FlushPace,
+  ): Promise<void> {
     const routed = mutationsOf(mutations, this.#routes, true);
     const isTouched = routed[Symbol.iterator]().next().done !== true;
     if (isTouched) await this.#routed.write(routed, appliedIndex);
@@ -168,7 +172,7 @@ function isRouted(routes: readonly Route[], key: Key): boolean {
 }
 
 /** Returns the routes that overlap the span, clipped to the span. */
-function partsWithin(routes: readonly Route[], { start, end }: Span): Route[] {
+function partsWithin(routes: readonly Route[], { start, end }: KeySpan): Route[] {
   const parts: Route[] = [];
   for (const route of routes) {
     if (route.end !== undefined && route.end <= start) continue;
@@ -208,6 +212,6 @@ function* filtered(
   }
 }
 
-function isIn({ start, end }: Span, key: Key): boolean {
+function isIn({ start, end }: KeySpan, key: Key): boolean {
   return key >= start && (end === undefined || key < end);
 }

@@ -37,8 +37,15 @@ import { CronosError } from "../base/errors.ts";
 import type { LogIndex } from "../base/ids.ts";
 import type { Key } from "../base/key.ts";
 import { keyBytesMax } from "./base-tree.ts";
-import type { BaseTree, Pace, RangeOptions, ReadView, Row, TreeSnapshot } from "./base-tree.ts";
-import { getBelow, Layer, LayeredView } from "./layered-view.ts";
+import type {
+  BaseTree,
+  FlushPace,
+  RangeOptions,
+  ReadView,
+  Row,
+  TreeSnapshot,
+} from "./base-tree.ts";
+import { getFromLowerLayers, MemtableLayer, LayeredView } from "./layered-view.ts";
 import { Memtable } from "./memtable.ts";
 import type { MemtableImage } from "./memtable.ts";
 import { imageMutations } from "./memtable/image-mutations.ts";
@@ -66,7 +73,7 @@ class Mark extends LayeredView<MemtableImage> implements TipMark {
   }
 }
 
-class FrozenLayer extends Layer {
+class FrozenLayer extends MemtableLayer {
   readonly index: LogIndex;
   readonly version: number;
 
@@ -228,7 +235,7 @@ export class Store {
     const base = this.#base.snapshot();
     // The snapshot needs its own layer objects. A flush empties the mark's layers, and the pinned
     // base tree would not have their rows.
-    const held = layers.map((layer) => new Layer(layer.image));
+    const held = layers.map((layer) => new MemtableLayer(layer.image));
     this.#snapshotCount++;
     return new StoreSnapshot(new LayeredView(top, held, base), base, () => {
       this.#snapshotCount--;
@@ -298,7 +305,7 @@ export class Store {
    * Paces a flush at twice the rate of new writes, so that it ends before the next memtable is
    * full.
    */
-  #pace(isUrgent: (() => boolean) | undefined): Pace {
+  #pace(isUrgent: (() => boolean) | undefined): FlushPace {
     let before = this.#version;
     return () => {
       const writes = this.#version - before;
@@ -310,7 +317,7 @@ export class Store {
   #tipGet(key: Key): Uint8Array | undefined {
     const entry = this.#active.lookup(key);
     if (entry !== undefined) return entry ?? undefined;
-    return getBelow(this.#frozen, this.#base, key);
+    return getFromLowerLayers(this.#frozen, this.#base, key);
   }
 
   #tipLayers(): LayeredView<MemtableImage> {

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { askNode } from "../../src/cluster/node-request.ts";
+import { sendNodeRequest } from "../../src/cluster/node-request.ts";
 import { NatsPeers } from "../../src/cluster/nats-peers.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
 import { patient, steadyFlags } from "../support/cluster-deadlines.ts";
@@ -24,13 +24,13 @@ test("a leader hands over on request and becomes a follower", async (t) => {
   await toLeader.check("SET k v", "+OK\r\n");
   const next = must(cluster.nodes.find((node) => node !== leader));
   const peers = new NatsPeers(connection, { ...patient, shard: "0", node: "test" });
-  const name = await askNode(peers, leader.name, { kind: "transfer", to: next.name });
+  const name = await sendNodeRequest(peers, leader.name, { kind: "transfer", to: next.name });
   assert.equal(name, next.name);
   assert.equal(await cluster.leader(leader), next);
   const toNext = await next.connect();
   await toNext.check("GET k", "$1\r\nv\r\n");
   assert.equal(await cluster.settled(), next);
   assert.equal(leader.role, "following");
-  const unknown = askNode(peers, next.name, { kind: "transfer", to: "n9" });
+  const unknown = sendNodeRequest(peers, next.name, { kind: "transfer", to: "n9" });
   await assert.rejects(unknown, { code: "INVALID_ARGUMENT" });
 });

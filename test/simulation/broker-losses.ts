@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { must } from "../../src/base/assert.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
 import { lacksRows } from "../../src/cluster/cluster-view.ts";
-import { moveLog } from "../../src/cluster/move-log.ts";
+import { moveLogToCluster } from "../../src/cluster/move-log.ts";
 import { beginLog } from "../../src/log/segments/begin-log.ts";
 import { openSegmentLog } from "../../src/log/segments/segment-log.ts";
 import { SimulatedDisk } from "../../src/ports/simulated-disk.ts";
@@ -115,7 +115,7 @@ export class BrokerLosses {
     const own = await openSegmentLog("/records", { disk, clock, random });
     const options = { clock, random, faults: ordinary };
     const streams = { stream: log.connect(options), leases: leases.connect(options) };
-    await moveLog({ ...streams, own, node, clock, random });
+    await moveLogToCluster({ ...streams, own, node, clock, random });
     const mark = { index: own.head, crc: await own.crcBefore(logIndex(own.head + 1)) };
     await own.close();
     return mark;

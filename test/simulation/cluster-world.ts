@@ -4,7 +4,7 @@
  */
 import assert from "node:assert/strict";
 import { ClusterNode } from "../../src/cluster/cluster-node.ts";
-import type { CopyPlace } from "../../src/cluster/copy-rows.ts";
+import type { CopyProgress } from "../../src/cluster/copy-rows.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
@@ -42,7 +42,7 @@ const settings: Partial<EngineSettings> = {
 
 function emptyDisk() {
   const rows = new MemoryTreeStorage();
-  return { rows, place: memoryStateFile<CopyPlace>(), history: memoryStateFile<RecordMark>() };
+  return { rows, place: memoryStateFile<CopyProgress>(), history: memoryStateFile<RecordMark>() };
 }
 
 /** One simulated machine, with its persistent disk and its current process. */

@@ -2,24 +2,24 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { encodeNews } from "../../src/cluster/members.ts";
-import { META } from "../../src/cluster/slot-map.ts";
+import { encodeHeartbeat } from "../../src/cluster/members.ts";
+import { META_SHARD } from "../../src/cluster/slot-map.ts";
 import type { Shards } from "../../src/sharding/shards.ts";
 import { ShardedCluster } from "../support/sharded-cluster.ts";
 
 test("buckets and topics stay on shard 0 until the last node is upgraded", async (t) => {
   const all = await ShardedCluster.start(t, { nodes: 2, shards: 2 });
   const control = await all.control();
-  const client = all.connect(META);
-  const { documents, topics } = must(all.leaderOf(META)?.serving).engine.shards as Shards;
+  const client = all.connect(META_SHARD);
+  const { documents, topics } = must(all.leaderOf(META_SHARD)?.serving).engine.shards as Shards;
   const create = async (name: string): Promise<void> => {
     await all.until(client.call(`BUCKET.INSERT ${name} DOCS {}`));
     await all.until(client.call(`EVENT.PUBLISH ${name} e1 IN 0 x`));
     await all.time.advance(3_000);
   };
-  const follower = must(all.parts[META]).peers.connect("n9", all.time);
+  const follower = must(all.parts[META_SHARD]).peers.connect("n9", all.time);
   const news = { node: "n9", index: 0, applied: 0, isJoining: true };
-  follower.tell(encodeNews({ ...news, featureLevel: undefined }));
+  follower.tell(encodeHeartbeat({ ...news, featureLevel: undefined }));
   await all.time.advance(100);
 
   for (const name of ["a", "b"]) await create(name);
@@ -27,7 +27,7 @@ test("buckets and topics stay on shard 0 until the last node is upgraded", async
     documents.placer?.buckets.map((each) => each.placement),
     [undefined, undefined],
   );
-  assert.deepEqual([topics.countOn(META), topics.countOn(1)], [2, 0]);
+  assert.deepEqual([topics.countOn(META_SHARD), topics.countOn(1)], [2, 0]);
   const refusal = /Cannot .*: node n9 runs an earlier release/;
   for (const command of ["BUCKET.DIVIDE a", "LPUSH a 1", "MAP.GET a"]) {
     assert.match(String(await all.until(client.call(command))), refusal);
@@ -41,7 +41,7 @@ test("buckets and topics stay on shard 0 until the last node is upgraded", async
   ] as const;
   for (const change of changes) await assert.rejects(all.until(control.change(change)), refusal);
 
-  follower.tell(encodeNews(news));
+  follower.tell(encodeHeartbeat(news));
   await all.time.advance(100);
   await create("c");
   assert.deepEqual([documents.countOn(1), topics.countOn(1)], [1, 1]);

@@ -7,11 +7,11 @@ import type { TestContext } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { isHolder } from "../../src/cluster/assignment.ts";
 import { ClusterNode } from "../../src/cluster/cluster-node.ts";
-import type { CopyPlace } from "../../src/cluster/copy-rows.ts";
+import type { CopyProgress } from "../../src/cluster/copy-rows.ts";
 import type { ClusterNodeOptions } from "../../src/cluster/node-options.ts";
 import { ReplicaProcess } from "../../src/cluster/replica-process.ts";
 import { peerName } from "../../src/cluster/roster.ts";
-import { firstShards, META } from "../../src/cluster/slot-map.ts";
+import { shardNumbers, META_SHARD } from "../../src/cluster/slot-map.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import { engineSettings } from "../../src/engine/common/settings.ts";
@@ -76,7 +76,7 @@ export class Replica {
   readonly #world: ShardedCluster;
   #storage = new MemoryTreeStorage();
   readonly #clients: PipeClient[] = [];
-  #place: CopyPlace | undefined;
+  #place: CopyProgress | undefined;
   #history = memoryStateFile<RecordMark>();
   #connections: SimulatedStreamConnection[] = [];
 
@@ -98,7 +98,7 @@ export class Replica {
     this.#connections = [log, leases];
     const copyPlace = {
       read: async () => this.#place,
-      write: async (place: CopyPlace) => void (this.#place = place),
+      write: async (place: CopyProgress) => void (this.#place = place),
       remove: async () => void (this.#place = undefined),
     };
     const node = await ClusterNode.start({
@@ -205,7 +205,8 @@ export class Replica {
       address: undefined,
     });
     const { shards, routing } = served;
-    const leaders = this.shard === META ? new LeaderKeeper(shards, process, clock) : undefined;
+    const leaders =
+      this.shard === META_SHARD ? new LeaderKeeper(shards, process, clock) : undefined;
     if (leaders !== undefined) void shards.balancer.reached();
     const keeping = { shards, process, clock, replaceAfterMs: REPLACE_AFTER_MS, info: () => {} };
     const warn = (message: string): void => void this.#world.replicaWarnings.push(message);
@@ -242,13 +243,13 @@ export class ShardedCluster {
     this.#zones = zones;
     const random = (this.random = new SeededRandom(seed));
     this.everybody = new SimulatedNetwork(random, 2);
-    this.parts = firstShards(shards).map(() => {
+    this.parts = shardNumbers(shards).map(() => {
       const log = new SimulatedStream();
       const leases = new SimulatedStream();
       return { log, leases, peers: new SimulatedNetwork(random) };
     });
     this.replicas = this.names.flatMap((name) => {
-      return firstShards(shards).map((shard) => new Replica(this, shard, name));
+      return shardNumbers(shards).map((shard) => new Replica(this, shard, name));
     });
   }
 
@@ -261,7 +262,7 @@ export class ShardedCluster {
     });
     const count = shape.replicas;
     for (const replica of all.replicas) {
-      if (count === undefined || replica.shard === META) await replica.start();
+      if (count === undefined || replica.shard === META_SHARD) await replica.start();
     }
     if (count !== undefined) {
       await all.change({ kind: "set replicas", count });
@@ -274,7 +275,9 @@ export class ShardedCluster {
 
   /** Starts the replicas that are newly assigned to running nodes. */
   #supervise(): void {
-    for (const { name, process, clock } of this.replicas.filter(({ shard }) => shard === META)) {
+    for (const { name, process, clock } of this.replicas.filter(
+      ({ shard }) => shard === META_SHARD,
+    )) {
       const assignment = clock.isPaused ? undefined : process?.assignment;
       for (const each of this.replicas) {
         if (assignment === undefined || each.name !== name || each.hasDirectory) continue;
@@ -310,7 +313,7 @@ export class ShardedCluster {
   }
 
   get leaders(): (string | undefined)[] {
-    return firstShards(this.doors).map((shard) => this.leaderOf(shard)?.name);
+    return shardNumbers(this.doors).map((shard) => this.leaderOf(shard)?.name);
   }
 
   /** Connects to a random replica that accepts clients, which may be a deposed leader. */
@@ -320,8 +323,8 @@ export class ShardedCluster {
   }
 
   async control(): Promise<ShardControl> {
-    await this.when(() => this.leaderOf(META) !== undefined);
-    return must(this.leaderOf(META)?.serving?.control);
+    await this.when(() => this.leaderOf(META_SHARD) !== undefined);
+    return must(this.leaderOf(META_SHARD)?.serving?.control);
   }
 
   /** Applies a change to the cluster and waits until it is complete. */

@@ -16,7 +16,7 @@ import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { readFrom } from "../../ports/whole-file.ts";
-import { runNames } from "../../store/runs/run-tree.ts";
+import { listRunFiles } from "../../store/runs/run-tree.ts";
 import { backupNode } from "./backup-node.ts";
 import { copyFile } from "./copy-file.ts";
 import { FollowedLog } from "./followed-log.ts";
@@ -103,7 +103,7 @@ async function copyRuns(disk: Disk, from: string, to: string): Promise<void> {
   const copied = new Set<string>();
   for (let time = 0; time < MANIFESTS_MAX; time++) {
     await readFrom(disk, `${from}/manifest`, (file) => copyFile(disk, file, `${to}/manifest`));
-    const names = await runNames(disk, to);
+    const names = await listRunFiles(disk, to);
     if (await copyMissing(names)) {
       const known = new Set(names);
       for (const name of copied) if (!known.has(name)) await disk.remove(`${to}/${name}`);

@@ -2,7 +2,7 @@
  * Copies the data directory of a cluster node that was shut down cleanly, so that its store
  * contains all rows. The copy is a standalone database whose log starts where the node's log ended.
  */
-import { notStopped, whereStopped } from "../../cluster/stopped-node.ts";
+import { notStoppedError, readShutdownPosition } from "../../cluster/stopped-node.ts";
 import { unfinishedLog } from "../../engine/backup/unfinished-copy.ts";
 import { beginLog } from "../../log/segments/begin-log.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -20,12 +20,13 @@ export async function backupNode(
   { dataDir, to }: { readonly dataDir: string; readonly to: string },
   { disk, random, copyRows }: NodeBackup,
 ): Promise<number> {
-  const before = await whereStopped(disk, dataDir);
+  const before = await readShutdownPosition(disk, dataDir);
   const applied = await copyRows();
   // The node may have been started meanwhile.
-  const stopped = await whereStopped(disk, dataDir);
+  const stopped = await readShutdownPosition(disk, dataDir);
   const { position } = stopped;
-  if (applied !== position.index || before.position.index !== applied) throw notStopped(dataDir);
+  if (applied !== position.index || before.position.index !== applied)
+    throw notStoppedError(dataDir);
   await beginLog(disk, { directory: unfinishedLog(to), before: position, random });
   return applied;
 }

@@ -6,7 +6,7 @@ import type { HttpRequest } from "../http-client.ts";
 import { loginOf, shownTarget as shown, targetUrl } from "../http-target.ts";
 import type { StreamCopy } from "../../cluster/broker-findings.ts";
 import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
-import type { Verification } from "../../cluster/verify-replicas.ts";
+import type { ReplicaVerification } from "../../cluster/verify-replicas.ts";
 
 const ANSWER_MS_MAX = 30_000;
 const NOT_COMPARED = "not all rows could be compared: the node is joining, stopped or overloaded";
@@ -59,7 +59,9 @@ export async function verifyCluster(url: string): Promise<{ text: string; isEqua
   let rows = 0;
   let after: string | undefined;
   do {
-    const step = (await ask(url, "/api/v1/cluster/verify", { body: { after } })) as Verification;
+    const step = (await ask(url, "/api/v1/cluster/verify", {
+      body: { after },
+    })) as ReplicaVerification;
     for (const node of step.differing) problems.add(`${node}: its rows differ from the others'`);
     for (const node of step.notCompared) problems.add(`${node}: ${NOT_COMPARED}`);
     rows += step.rows;

@@ -12,7 +12,7 @@ import { delimiter, join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
 import { CronosError } from "../../base/errors.ts";
-import { natsDownloads, versionRisk } from "../../cluster/broker-findings.ts";
+import { natsDownloadUrl, versionRisk } from "../../cluster/broker-findings.ts";
 import { currentPlatform } from "../../ports/platform.ts";
 import { firstSignal } from "../../server/first-signal.ts";
 import { LocalBrokers, natsVersion } from "./local-brokers.ts";
@@ -193,6 +193,6 @@ function findBroker(): string {
   }
   throw new CronosError(
     "NOT_FOUND",
-    `nats-server is not installed. Download it from ${natsDownloads} and put it on the PATH`,
+    `nats-server is not installed. Download it from ${natsDownloadUrl} and put it on the PATH`,
   );
 }

@@ -12,7 +12,7 @@ import { nameRow } from "../../engine/open/row-names.ts";
 import type { Log } from "../../log/log.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { mendRow } from "../../store/lmdb/mend-row.ts";
+import { repairRow } from "../../store/lmdb/mend-row.ts";
 import type { DamagedRow } from "../../store/lmdb/mend-row.ts";
 import { bringGroupsBack } from "./bring-back.ts";
 import { rebuildRow } from "./rebuild-row.ts";
@@ -35,7 +35,7 @@ export interface RowRepairs {
 
 /** Recovers the values of damaged rows from the shard's log, or by correcting a single byte. */
 export async function findRows(damaged: readonly DamagedRow[], log: Log): Promise<KnownRows> {
-  const found = damaged.map((row) => ({ key: row.key, mended: mendRow(row) }));
+  const found = damaged.map((row) => ({ key: row.key, mended: repairRow(row) }));
   const keys = found.flatMap(({ key, mended }) => (mended ? [key, mended.key] : [key]));
   const logged = await newestInLog(log, new Set(keys));
   return new Map(

@@ -29,7 +29,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { arrivingPrefixes } from "../../sharding/moves/arriving-fields.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { LmdbTreeReport } from "../../store/lmdb/verify-lmdb-tree.ts";
-import { mendRuns } from "../../store/runs/mend-runs.ts";
+import { repairRuns } from "../../store/runs/mend-runs.ts";
 import { findRows, repairRows } from "./plan-rows.ts";
 import { withStoppedShard } from "./stopped-shard.ts";
 
@@ -98,7 +98,11 @@ class DataRepair implements RepairReport {
     const store = await this.#verifyStore();
     const directory = await openLogDirectory(this.#parts.disk, this.#dataDir);
     if (!(await this.#repairLog(directory, store?.appliedIndex ?? 0))) return this;
-    const runs = await mendRuns(this.#parts.disk, `${this.#dataDir}/store/runs`, this.#acceptLoss);
+    const runs = await repairRuns(
+      this.#parts.disk,
+      `${this.#dataDir}/store/runs`,
+      this.#acceptLoss,
+    );
     this.repaired.push(...runs.repaired);
     this.lost.push(...runs.lost);
     const isRunCut = runs.lost.length > 0;

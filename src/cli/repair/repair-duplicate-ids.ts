@@ -6,7 +6,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { furtherShards, shardDirectory } from "../../engine/layout/directories.ts";
 import { storedShards } from "../../engine/layout/rows.ts";
@@ -45,12 +45,12 @@ class DuplicatesRepair {
   }
 
   run(): Promise<string[]> {
-    return this.#withShards([META], async () => {
-      const { tip } = this.#shard(META);
+    return this.#withShards([META_SHARD], async () => {
+      const { tip } = this.#shard(META_SHARD);
       const used = bucketsWithScatteredIds(tip).flatMap((bucket) => placementOf(bucket).shards);
       if (used.length === 0) return [];
       await checkShardsThere(this.#parts.disk, this.#dataDir, storedShards(tip));
-      const others = [...new Set(used)].filter((shard) => shard !== META);
+      const others = [...new Set(used)].filter((shard) => shard !== META_SHARD);
       return this.#withShards(others, () => this.#setAllAside()).catch(withAdvice);
     });
   }
@@ -81,7 +81,9 @@ class DuplicatesRepair {
   async #setAside({ namespace, bucket, idKey, id }: DuplicateId, from: number): Promise<string> {
     const source = this.#shard(from);
     const document = Buffer.from(must(documentAt(source.tip, bucket.id, idKey)));
-    const aside = await this.#shard(META).execute((tx) => this.#storeCopy(tx, bucket, document));
+    const aside = await this.#shard(META_SHARD).execute((tx) =>
+      this.#storeCopy(tx, bucket, document),
+    );
     await source.execute((tx) => {
       // Prefer the shard's local bucket definition, which has the state of its indexes. The shard
       // may lack one if it missed a move.
@@ -134,7 +136,7 @@ function asideName({ name, id }: Bucket, number: number): string {
  */
 function canKeepCopies(bucket: Bucket): boolean {
   const isPlain = isMovable(bucket) && bucket.indexes.length === 0;
-  return isPlain && !bucket.isRemoved && isOnlyOn(bucket, META);
+  return isPlain && !bucket.isRemoved && isOnlyOn(bucket, META_SHARD);
 }
 
 function withAdvice(error: unknown): never {

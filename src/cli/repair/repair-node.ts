@@ -9,7 +9,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { holdersOf } from "../../cluster/assignment.ts";
-import { firstShards, META } from "../../cluster/slot-map.ts";
+import { shardNumbers, META_SHARD } from "../../cluster/slot-map.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import { furtherShards, shardDirectory } from "../../engine/layout/directories.ts";
 import {
@@ -45,7 +45,7 @@ export async function repairNode(
   } finally {
     await unlock();
   }
-  if (acceptLoss) reports.push(await repairShard({ dataDir, shard: META }, parts));
+  if (acceptLoss) reports.push(await repairShard({ dataDir, shard: META_SHARD }, parts));
   const repaired = reports.flatMap((report) => report.repaired);
   return { repaired, lost: reports.flatMap(({ lost }) => lost) };
 }
@@ -58,7 +58,7 @@ async function refusePartial(dataDir: string, parts: RepairParts): Promise<void>
   const read = (base: BaseTree) => ({ plan: planIn(base), count: storedShards(base) });
   const { plan, count } = await readStore(dataDir, parts, read);
   const present = await furtherShards(parts.disk, dataDir);
-  const missing = firstShards(count).flatMap((shard) => {
+  const missing = shardNumbers(count).flatMap((shard) => {
     const holders = holdersOf(plan, shard);
     return holders && !present.includes(shard) ? [`shards/${shard} (${holders.join(", ")})`] : [];
   });
@@ -103,7 +103,7 @@ async function repairFurther(dataDir: string, parts: RepairParts): Promise<Repai
   const meta = await readStore(dataDir, parts, metaIn);
   const reports: RepairReport[] = [];
   const highest = Math.max(meta.count - 1, ...(await furtherShards(disk, dataDir)));
-  for (let shard = META + 1; shard <= highest; shard++) {
+  for (let shard = META_SHARD + 1; shard <= highest; shard++) {
     const path = shardDirectory(dataDir, shard);
     await disk.makeDirectory(path);
     if (await readLocked(path, parts, (view) => isUnheardOf(meta, shard, view))) {

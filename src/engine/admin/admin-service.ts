@@ -1,6 +1,6 @@
 /** Implements AdminApi on top of the log, the shard and the disk of an open database. */
 import type { Log } from "../../log/log.ts";
-import { FollowingShard } from "../../shard/following-shard.ts";
+import { FollowerShard } from "../../shard/following-shard.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { AdminApi, CompactResult, LogStatus } from "./admin-api.ts";
 import { databaseId } from "../common/database-id.ts";
@@ -35,7 +35,7 @@ export class AdminService implements AdminApi {
 
   databaseId(): string | undefined {
     const { shard } = this.#parts;
-    if (shard instanceof FollowingShard) shard.refresh();
+    if (shard instanceof FollowerShard) shard.refresh();
     return databaseId(shard.tip);
   }
 
@@ -47,7 +47,7 @@ export class AdminService implements AdminApi {
     const { shard } = this.#parts;
     return readAllRows(() => {
       if (!goesOn()) return undefined;
-      if (shard instanceof FollowingShard) shard.refresh();
+      if (shard instanceof FollowerShard) shard.refresh();
       return shard.current;
     });
   }

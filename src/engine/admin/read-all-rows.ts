@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { Slices, turn } from "../../store/runs/slices.ts";
+import { SliceCounter, yieldToEventLoop } from "../../store/runs/slices.ts";
 
 /**
  * Reads all rows in time slices. Each slice calls `view` again, so that no old snapshot stays
@@ -12,7 +12,7 @@ import { Slices, turn } from "../../store/runs/slices.ts";
  * CORRUPTION if a row is damaged.
  */
 export async function readAllRows(view: () => ReadView | undefined): Promise<boolean> {
-  for (let from: Key | undefined = ""; from !== undefined; await turn()) {
+  for (let from: Key | undefined = ""; from !== undefined; await yieldToEventLoop()) {
     const rows = view();
     if (rows === undefined) return false;
     from = readSlice(rows, from);
@@ -22,7 +22,7 @@ export async function readAllRows(view: () => ReadView | undefined): Promise<boo
 
 /** Reads rows for one time slice. Returns the key to resume from, or undefined at the end. */
 export function readSlice(rows: ReadView, from: Key): Key | undefined {
-  const slices = new Slices();
+  const slices = new SliceCounter();
   for (const [key, value] of rows.range(from, undefined)) {
     if (slices.isDone(value.length) && key !== from) return key;
   }

@@ -10,7 +10,7 @@
 import { must } from "../../base/assert.ts";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import type { StorePieces } from "../../cluster/log-holds.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { shardDirectory } from "../layout/directories.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
@@ -64,7 +64,7 @@ export async function* blocksOfShards<Log>(
   disk: Disk,
 ): AsyncGenerator<BackupBlock, void> {
   checkSameShards(further, since);
-  const shards = [...further, META];
+  const shards = [...further, META_SHARD];
   const ends = shards.map((shard) => since && must(endOfShard(since, shard)));
   const held: Log[] = [];
   try {
@@ -104,7 +104,7 @@ async function* logOfShard(
   yield { kind: "shard", shard };
   try {
     for await (const block of blocks) {
-      yield block.kind === "end" && shard !== META ? { ...block, kind: "shard end" } : block;
+      yield block.kind === "end" && shard !== META_SHARD ? { ...block, kind: "shard end" } : block;
     }
   } catch (cause) {
     const { code, message } = toCronosError(cause);

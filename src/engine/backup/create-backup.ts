@@ -8,7 +8,7 @@
  */
 import { resolve } from "node:path";
 import { CronosError } from "../../base/errors.ts";
-import { whereStopped } from "../../cluster/stopped-node.ts";
+import { readShutdownPosition } from "../../cluster/stopped-node.ts";
 import { HeldSegments } from "../../log/segments/held-segments.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { readLogEnd } from "../../log/segments/log-end.ts";
@@ -57,7 +57,7 @@ export async function createBackup(
   if (!(await parts.disk.exists(`${dataDir}/node`))) {
     throw new CronosError("NOT_FOUND", `No database in ${dataDir}`, { details: { dataDir } });
   }
-  await whereStopped(parts.disk, dataDir);
+  await readShutdownPosition(parts.disk, dataDir);
   if (since !== undefined) throw withoutLog(dataDir);
   return encodeBackup(nodeBlocks(dataDir, parts));
 }
@@ -94,10 +94,10 @@ async function* databaseBlocks(
  * store.
  */
 async function* nodeBlocks(dataDir: string, parts: BackupParts): AsyncGenerator<BackupBlock, void> {
-  const { position } = await whereStopped(parts.disk, dataDir);
+  const { position } = await readShutdownPosition(parts.disk, dataDir);
   const { min, max } = yield* storeBlocks(dataDir, parts.disk);
   // The node may have been started meanwhile.
-  const after = await whereStopped(parts.disk, dataDir);
+  const after = await readShutdownPosition(parts.disk, dataDir);
   if (min !== position.index || max !== position.index || after.position.index !== min) {
     throw new CronosError("CONFLICT", `The node in ${dataDir} was started meanwhile`);
   }

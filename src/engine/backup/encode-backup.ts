@@ -1,6 +1,6 @@
 /** Turns a stream of backup blocks into the bytes of a backup file. */
 import { toCronosError } from "../../base/errors.ts";
-import { Slices, turn } from "../../store/runs/slices.ts";
+import { SliceCounter, yieldToEventLoop } from "../../store/runs/slices.ts";
 import { BlockEncoder, pieceBytes } from "./backup-blocks.ts";
 import type { BackupBlock, BackupOf } from "./backup-blocks.ts";
 
@@ -27,7 +27,7 @@ export function failedBackup(error: unknown): Uint8Array[] {
 
 /** Regroups a byte stream into chunks of a fixed size, all of which reuse one buffer. */
 export async function* packed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
-  const slices = new Slices();
+  const slices = new SliceCounter();
   const piece = Buffer.allocUnsafeSlow(pieceBytes);
   let filled = 0;
   for await (const chunk of chunks) {
@@ -40,7 +40,7 @@ export async function* packed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator
       yield piece;
       filled = 0;
     }
-    if (slices.isDone(chunk.length)) await turn();
+    if (slices.isDone(chunk.length)) await yieldToEventLoop();
   }
   if (filled > 0) yield piece.subarray(0, filled);
 }

@@ -1,6 +1,6 @@
 /** Checks that an incremental backup continues exactly where the previous backup ended. */
 import { CronosError } from "../../base/errors.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 
@@ -43,7 +43,7 @@ export function checkSameShards(further: readonly number[], since: BackupEnd | u
 
 /** Returns a shard's last record in the backup, or undefined if the backup lacks that shard. */
 export function endOfShard(end: BackupEnd, shard: number): LastRecord | undefined {
-  return shard === META ? end : end.further?.find((each) => each.shard === shard);
+  return shard === META_SHARD ? end : end.further?.find((each) => each.shard === shard);
 }
 
 export function shardsOf({ further = [] }: Pick<BackupEnd, "further">): number[] {
@@ -53,7 +53,7 @@ export function shardsOf({ further = [] }: Pick<BackupEnd, "further">): number[]
 /** Formats a set of shards for messages. The result does not depend on their order. */
 export function shownShards(further: readonly number[]): string {
   if (further.length === 0) return "one shard";
-  return `the shards ${[META, ...further].sort((a, b) => a - b).join(", ")}`;
+  return `the shards ${[META_SHARD, ...further].sort((a, b) => a - b).join(", ")}`;
 }
 
 function checkContinued(inLog: LastRecord, since: LastRecord): void {

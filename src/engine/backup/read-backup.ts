@@ -5,7 +5,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { DecodedRecord } from "../../log/record.ts";
 import { RecordStream } from "../../log/record-stream.ts";
 import { bodyBytesMax } from "../../log/segments/segment-appender.ts";
@@ -95,8 +95,8 @@ interface BackupPlace {
 
 async function read({ name, chunks }: NamedBackup, place: BackupPlace): Promise<BackupSummary> {
   const { previous } = place;
-  const meta = new BackupReader(name, META, place);
-  const readers = new Map([[META, meta]]);
+  const meta = new BackupReader(name, META_SHARD, place);
+  const readers = new Map([[META_SHARD, meta]]);
   let reader = meta;
   for await (const block of decodeBlocks(chunks, name)) {
     if (block.kind !== "shard") await reader.take(block);
@@ -210,7 +210,7 @@ class BackupReader {
     const { previous, isOfMany = false } = this.#place;
     const isIncrement = this.#files === 0 && before.index > 0;
     const refused = (state: string): CronosError => {
-      const part = this.#shard === META ? "" : ` (shard ${this.#shard})`;
+      const part = this.#shard === META_SHARD ? "" : ` (shard ${this.#shard})`;
       return new CronosError("INVALID_ARGUMENT", `Backup ${this.#name}${part} ${state}`);
     };
     if (previous === undefined) {
@@ -220,7 +220,7 @@ class BackupReader {
     const { name } = previous;
     const last = must(endOfShard(previous.end, this.#shard));
     // If the shard was empty in the previous backup, its increment starts at the first record.
-    if (this.#shard !== META && this.#files + last.index + before.index === 0) return;
+    if (this.#shard !== META_SHARD && this.#files + last.index + before.index === 0) return;
     if (!isIncrement) throw refused(`is a full backup: list it before ${name}, or alone`);
     if (before.index === last.index && before.chain === last.chain) return;
     if (before.index === last.index) throw refused(`is of another database or state than ${name}`);

@@ -5,7 +5,7 @@
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { nodeFile } from "../../cluster/node-file.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { furtherShards, shardDirectory } from "../layout/directories.ts";
@@ -42,7 +42,7 @@ async function recordedCut(disk: Disk, dataDir: string, further: readonly number
   const cut = (await nodeFile(disk, dataDir).read())?.cut ?? [];
   if (cut.length !== further.length + 1) throw notAligned(dataDir);
   const positions: LogPosition[] = [];
-  for (const shard of [META, ...further]) {
+  for (const shard of [META_SHARD, ...further]) {
     const { stopped } = (await nodeFile(disk, shardDirectory(dataDir, shard)).read()) ?? {};
     if (stopped === undefined || stopped.position.index !== cut[shard]) throw notAligned(dataDir);
     positions.push(stopped.position);

@@ -17,7 +17,7 @@ import { documentsHead, entriesHead } from "../../models/documents/rows.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import { RowsLocked } from "../../shard/spread.ts";
+import { RowsLockedError } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
@@ -30,12 +30,12 @@ interface Lock {
 /** Thrown to roll back a write that must wait for a lock. */
 export class Locked extends Error {
   /**
-   * The key of the document lock, or the `RowsLocked` error if a prepared transaction holds the
-   * rows.
+   * The key of the document lock, or the `RowsLockedError` error if a prepared transaction holds
+   * the rows.
    */
-  readonly by: Key | RowsLocked;
+  readonly by: Key | RowsLockedError;
 
-  constructor(by: Key | RowsLocked) {
+  constructor(by: Key | RowsLockedError) {
     super("Document is locked");
     this.by = by;
   }
@@ -72,7 +72,7 @@ export class DocumentLocks {
     try {
       return this.#writeAlone(context, operation);
     } catch (error) {
-      throw error instanceof RowsLocked ? new Locked(error) : error;
+      throw error instanceof RowsLockedError ? new Locked(error) : error;
     }
   }
 
@@ -155,7 +155,7 @@ export class DocumentLocks {
 
   /** Resolves when the lock is released. Rejects with MaxTimeMSExpired at the deadline. */
   released({ by }: Locked, deadline?: number): Promise<void> {
-    if (by instanceof RowsLocked) return by.rerun(async () => {});
+    if (by instanceof RowsLockedError) return by.rerun(async () => {});
     const lock = this.#locks.get(by);
     if (lock === undefined) return Promise.resolve();
     const waiters = (lock.waiters ??= new Set());

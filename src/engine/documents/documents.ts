@@ -22,7 +22,7 @@ import type { VectorMatch } from "../../models/documents/vector/search-vectors.t
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { Finishers } from "../../shard/spread.ts";
+import type { FinishHandlers } from "../../shard/spread.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineStats } from "../common/metrics.ts";
 import { readIdentity } from "../layout/rows.ts";
@@ -163,7 +163,7 @@ export class Documents extends BucketDefinitions {
     this.#parts.use.changeSettings(settings);
   }
 
-  get finishers(): Finishers {
+  get finishers(): FinishHandlers {
     return this.#parts.changes.finishers;
   }
 

@@ -34,7 +34,7 @@ import {
   rangeOf,
 } from "../../models/documents/rows.ts";
 import { searchIndexOf } from "../../models/documents/vector/vector-index.ts";
-import { RowsLocked } from "../../shard/spread.ts";
+import { RowsLockedError } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -154,7 +154,7 @@ export class IndexBuilder {
     const pace = new WritePace(this.#parts);
     let name = known;
     let isBuiltElsewhere = this.#parts.buckets.shard !== 0;
-    const locked: RowsLocked[] = [];
+    const locked: RowsLockedError[] = [];
     for (;;) {
       try {
         const isReading = this.#fills.get(indexId)?.isWriting === false;
@@ -174,7 +174,7 @@ export class IndexBuilder {
         if (place.isDone) return await shard.tipDurable();
         if (!lacksUniqueEntries(shard.tip, place.index)) this.#tellFilled(indexId);
       } catch (error) {
-        if (error instanceof RowsLocked) {
+        if (error instanceof RowsLockedError) {
           locked.push(error);
           continue;
         }

@@ -6,7 +6,7 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import type { CheckedView, Query } from "../../shard/transaction.ts";
+import type { CheckedView, TrackedQuery } from "../../shard/transaction.ts";
 import type { RangeOptions, ReadView, Row } from "../../store/base-tree.ts";
 
 export class MovingView implements CheckedView {
@@ -54,7 +54,7 @@ export class MovingView implements CheckedView {
     return this.#target.forQuery && ((query) => this.#forQuery(query));
   }
 
-  #forQuery(query: Query): ReadView {
+  #forQuery(query: TrackedQuery): ReadView {
     const current = (): ReadView => this.#target.forQuery?.(query) ?? this.#target;
     const parts = { open: this.#open, goOn: this.#goOn, viewAfterMove: current };
     return {

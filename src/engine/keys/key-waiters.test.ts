@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { keyTypes } from "../../models/keys/header.ts";
 import { popElements, pushElements } from "../../models/keys/lists/lists.ts";
-import { everything } from "../../shard/turns.ts";
+import { exclusiveFootprint } from "../../shard/turns.ts";
 import { KeyWaiters } from "./key-waiters.ts";
 
 async function start() {
@@ -24,7 +24,7 @@ test("one element costs one attempt, after an exclusive transaction has ended", 
     return db.run((tx, at) => popElements(tx, at, { key, end: "left", count: 1 }))?.length;
   };
   const results = Array.from({ length: 3 }, () => waiters.wait({ ...awaited, attempt }).result);
-  const turn = db.shard.turns.take(everything);
+  const turn = db.shard.turns.take(exclusiveFootprint);
   await turn?.begun;
   push();
   await db.pass(1);

@@ -16,7 +16,7 @@ import { isNamespaceRow } from "../../models/namespaces/rows.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { closedError } from "../../shard/shard-errors.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { RowsLocked } from "../../shard/spread.ts";
+import { RowsLockedError } from "../../shard/spread.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 
 export interface AwaitedKeys {
@@ -242,12 +242,12 @@ export class KeyWaiters {
       const result = request.attempt(queue.key);
       if (result !== undefined) this.#end(waiter).resolve(result);
     } catch (error) {
-      if (error instanceof RowsLocked) this.#retryInTurn(waiter, queue, error);
+      if (error instanceof RowsLockedError) this.#retryInTurn(waiter, queue, error);
       else this.#end(waiter).reject(error);
     }
   }
 
-  #retryInTurn(waiter: Waiter, queue: Queue, locked: RowsLocked): void {
+  #retryInTurn(waiter: Waiter, queue: Queue, locked: RowsLockedError): void {
     waiter.isHeld = true;
     const retry = async (): Promise<void> => {
       this.#release(waiter);

@@ -6,7 +6,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { ShardTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
-import type { Merge, Transaction } from "../../shard/transaction.ts";
+import type { MergeFunction, Transaction } from "../../shard/transaction.ts";
 import type { RangeOptions, Row } from "../../store/base-tree.ts";
 
 export class LentTransaction implements Transaction {
@@ -63,7 +63,7 @@ export class LentTransaction implements Transaction {
     this.#tx.atCommit(run, heldBytes);
   }
 
-  modify(key: Key, merge: Merge, heldBytes?: number): void {
+  modify(key: Key, merge: MergeFunction, heldBytes?: number): void {
     this.#tx.modify(key, merge, heldBytes);
   }
 

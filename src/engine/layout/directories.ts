@@ -2,11 +2,11 @@
  * Locates shards on disk. The meta shard is in the data directory itself, and the others are in
  * shards/N.
  */
-import { META, SHARDS_MAX } from "../../cluster/slot-map.ts";
+import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { Disk } from "../../ports/disk.ts";
 
 export function shardDirectory(dataDir: string, shard: number): string {
-  return shard === META ? dataDir : `${dataDir}/shards/${shard}`;
+  return shard === META_SHARD ? dataDir : `${dataDir}/shards/${shard}`;
 }
 
 /** Returns the numbers of all shards except the meta shard, in ascending order. */
@@ -27,7 +27,7 @@ export async function furtherShards(disk: Disk, dataDir: string): Promise<number
  */
 export async function shardsOfNode(disk: Disk, dataDir: string): Promise<number[]> {
   const found: number[] = [];
-  for (const shard of [META, ...(await furtherShards(disk, dataDir))]) {
+  for (const shard of [META_SHARD, ...(await furtherShards(disk, dataDir))]) {
     if (await disk.exists(`${shardDirectory(dataDir, shard)}/node`)) found.push(shard);
   }
   return found;

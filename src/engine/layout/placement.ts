@@ -3,10 +3,10 @@
  * separate slot table, because older data directories keep all maps on the meta shard.
  */
 import { crc16, SLOTS } from "../../base/crc16.ts";
-import { firstShards, SlotMap } from "../../cluster/slot-map.ts";
-import type { SlotRange, StoredMap } from "../../cluster/slot-map.ts";
+import { shardNumbers, SlotMap } from "../../cluster/slot-map.ts";
+import type { SlotRange, StoredSlotMap } from "../../cluster/slot-map.ts";
 
-export interface StoredPlacement extends StoredMap {
+export interface StoredPlacement extends StoredSlotMap {
   /** The slot table of ordered maps. If it is absent, the meta shard has all maps. */
   readonly maps?: readonly SlotRange[];
 }
@@ -30,7 +30,9 @@ export class Placement extends SlotMap {
   constructor(stored?: StoredPlacement) {
     super(stored);
     this.maps = new SlotMap(stored?.maps && { version: stored.version, ranges: stored.maps });
-    this.shards = firstShards(Math.max(new SlotMap(stored).shards.length, this.maps.shards.length));
+    this.shards = shardNumbers(
+      Math.max(new SlotMap(stored).shards.length, this.maps.shards.length),
+    );
   }
 
   override get isMoving(): boolean {

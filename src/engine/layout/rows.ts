@@ -9,8 +9,8 @@
  *   3  decision  id of a transaction        empty: the transaction is committed
  *   4  arriving  row key of a header        empty: the key has fields here, but no header yet
  *   5  plan      nothing                    JSON of StoredPlan (plan.ts)
- *   6  points    nothing                    JSON of StoredMap: the placement of points
- *   7  left      nothing                    JSON of StoredMap whose sources still have old points
+ *   6  points    nothing                    JSON of StoredSlotMap: the placement of points
+ *   7  left      nothing                    JSON of StoredSlotMap whose sources still have old points
  *   8  bypass    nothing                    JSON (series/standing/feed-bypass.ts)
  *   9  ahead     nothing                    JSON of StoredPlacement that maps are being copied for
  *   10 arrived   number of a source, u8     JSON: last version for which its maps were received
@@ -23,7 +23,7 @@ import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix, keyU8 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { SlotMap } from "../../cluster/slot-map.ts";
-import type { StoredMap } from "../../cluster/slot-map.ts";
+import type { StoredSlotMap } from "../../cluster/slot-map.ts";
 import { readJson } from "../../models/events/topics/rows.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
 import { Placement } from "./placement.ts";
@@ -57,7 +57,7 @@ export function readIdentity(view: ReadView): Identity | undefined {
 }
 
 export function mapIn(row: Uint8Array | undefined): SlotMap {
-  return new SlotMap(row && readJson<StoredMap>(row));
+  return new SlotMap(row && readJson<StoredSlotMap>(row));
 }
 
 export function placementIn(row: Uint8Array | undefined): Placement {

@@ -1,5 +1,5 @@
 /** Polls the other shards once a second for the size of their points. */
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { SpreadPoints } from "../series/points/spread-points.ts";
@@ -38,7 +38,7 @@ export class SpreadPointBytes {
   }
 
   async #ask(): Promise<void> {
-    const others = this.#points.map.shards.filter((shard) => shard !== META);
+    const others = this.#points.map.shards.filter((shard) => shard !== META_SHARD);
     const service = await this.#points.reach(others);
     this.#bytes = await Promise.all(others.map((shard) => service.call(shard, "bytes")));
   }

@@ -7,7 +7,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { Damage } from "../../store/name-damage.ts";
+import type { StorageDamage } from "../../store/name-damage.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import { RareWarnings } from "../common/rare-warnings.ts";
 import { nameRow } from "./row-names.ts";
@@ -42,8 +42,8 @@ export class DamageReports {
     for (const message of early) this.#tell(message, isOpen);
   }
 
-  /** Reports a damaged row and returns its description. This implements NameDamage. */
-  readonly name = (damage: Damage): string | undefined => {
+  /** Reports a damaged row and returns its description. This implements DamageNamer. */
+  readonly name = (damage: StorageDamage): string | undefined => {
     const { view } = this;
     const { file, key, problem } = damage;
     const name = view === undefined || key === undefined ? undefined : nameRow(view, key);

@@ -11,11 +11,11 @@
  */
 import { historyFile } from "../../cluster/history.ts";
 import { LeaderLease } from "../../cluster/leader-lease.ts";
-import { moveLog } from "../../cluster/move-log.ts";
+import { moveLogToCluster } from "../../cluster/move-log.ts";
 import type { MoveLogOptions } from "../../cluster/move-log.ts";
 import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
-import type { StoppedAt } from "../../cluster/node-file.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { ShutdownPosition } from "../../cluster/node-file.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { CronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import { incompleteError } from "../../base/incomplete.ts";
@@ -79,7 +79,7 @@ export async function enterCluster(path: string, options: EnterOptions): Promise
 /** Returns the database id stored in a shard, or undefined if it is missing or unreadable. */
 export function databaseIdOf(rows: ReadView, shard: number): string | undefined {
   try {
-    return shard === META ? databaseId(rows) : readIdentity(rows)?.database;
+    return shard === META_SHARD ? databaseId(rows) : readIdentity(rows)?.database;
   } catch {
     // A damaged row must not prevent lease renewal. Code that needs the row reports the error.
     return undefined;
@@ -101,7 +101,7 @@ async function isOtherDatabase(options: EnterOptions): Promise<boolean> {
  */
 async function completeHistory(
   path: string,
-  stopped: StoppedAt | undefined,
+  stopped: ShutdownPosition | undefined,
   { disk, base }: EnterOptions,
 ): Promise<void> {
   const file = historyFile(disk, path);
@@ -134,7 +134,7 @@ async function moveOwnLog(path: string, options: EnterOptions): Promise<number> 
     replica.store.freeze(replica.index);
     await replica.store.flush(replica.index);
     info(`Moving the log of ${path} to stream ${stream.name} of the cluster`);
-    await moveLog({ ...options, own, stream });
+    await moveLogToCluster({ ...options, own, stream });
     await base.write([], own.head);
     const crc = await own.crcBefore(logIndex(own.head + 1));
     await historyFile(disk, path).write({ index: own.head, crc });

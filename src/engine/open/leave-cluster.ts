@@ -10,10 +10,10 @@
  * Nodes with several shards are handled by offline/detach-shards.ts.
  */
 import type { NodeConnection } from "../../cluster/connect-node.ts";
-import { copyPlaceFile } from "../../cluster/copy-place-file.ts";
-import { History, historyFile } from "../../cluster/history.ts";
+import { copyProgressFile } from "../../cluster/copy-place-file.ts";
+import { NodeHistory, historyFile } from "../../cluster/history.ts";
 import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
-import type { NodeState, StoppedAt } from "../../cluster/node-file.ts";
+import type { NodeState, ShutdownPosition } from "../../cluster/node-file.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import { hasDiverged } from "../../log/jetstream/own-history.ts";
@@ -71,7 +71,7 @@ async function whereStopped(
   clock: Clock,
   log: LogConnection["log"],
   index: number,
-): Promise<StoppedAt> {
+): Promise<ShutdownPosition> {
   const asked = positionInStream(log, clock, logIndex(index));
   const found = await within(clock, ASK_MS, asked).catch(() => undefined);
   // Log time must never decrease, and the current time is the only known upper bound.
@@ -101,7 +101,7 @@ export async function detachNode(path: string, options: DetachOptions): Promise<
   try {
     const state = await file.read();
     if (state !== undefined && (await findLogDirectory(disk, path)) === undefined) {
-      if ((await copyPlaceFile(disk, path).read()) !== undefined) throw notWhole(path);
+      if ((await copyProgressFile(disk, path).read()) !== undefined) throw notWhole(path);
       const base = await openStore(`${path}/store`);
       try {
         const stopped = await lastPosition(path, { ...options, base, state });
@@ -120,7 +120,7 @@ export async function detachNode(path: string, options: DetachOptions): Promise<
 /** Starts a local log. After this the directory is standalone, even if its file `node` remains. */
 export async function beginOwnLog(
   path: string,
-  { position, newest }: StoppedAt,
+  { position, newest }: ShutdownPosition,
   { disk, random, info, warn }: Pick<DetachOptions, "disk" | "random" | "info" | "warn">,
 ): Promise<void> {
   await beginLog(disk, { directory: `${path}/records`, before: position, random });
@@ -133,7 +133,7 @@ interface Found extends DetachOptions {
   readonly state: NodeState;
 }
 
-async function lastPosition(path: string, found: Found): Promise<StoppedAt> {
+async function lastPosition(path: string, found: Found): Promise<ShutdownPosition> {
   const { connect, base, state } = found;
   if (connect !== undefined) {
     const connection = await connect();
@@ -159,7 +159,7 @@ async function catchUp(
   path: string,
   { base, state, disk, clock, memtableBytesMax }: Found,
   { log: stream, logMadeAt }: LogConnection,
-): Promise<StoppedAt> {
+): Promise<ShutdownPosition> {
   if (!isSameLog(logMadeAt, state.log)) throw otherLog(path);
   const { newest } = await positionInStream(stream, clock, base.appliedIndex);
   return applyLog(path, newest, { base, stream, disk, clock, memtableBytesMax });
@@ -173,10 +173,14 @@ export interface ApplyParts extends Pick<DetachOptions, "disk" | "clock" | "memt
 }
 
 /** Applies and flushes the records up to exactly index `to`. */
-export async function applyLog(path: string, to: number, parts: ApplyParts): Promise<StoppedAt> {
+export async function applyLog(
+  path: string,
+  to: number,
+  parts: ApplyParts,
+): Promise<ShutdownPosition> {
   const { base, stream, clock, memtableBytesMax, inTime = (answer) => answer } = parts;
   const replica = openReplica(base, memtableBytesMax);
-  const history = await History.open(historyFile(parts.disk, path), stream.name);
+  const history = await NodeHistory.open(historyFile(parts.disk, path), stream.name);
   const follower = new Follower({ replica, clock, history });
   const source = new StreamFollower({ stream, clock, history, from: logIndex(replica.index + 1) });
   try {

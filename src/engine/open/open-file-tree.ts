@@ -9,9 +9,9 @@
 import { toCronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
-import type { NameDamage } from "../../store/name-damage.ts";
+import type { DamageNamer } from "../../store/name-damage.ts";
 import { RoutedTree } from "../../store/routed-tree.ts";
-import { refuseWithoutManifest } from "../../store/runs/missing-files.ts";
+import { requireManifest } from "../../store/runs/missing-files.ts";
 import { openRunTree } from "../../store/runs/run-tree.ts";
 
 /**
@@ -27,7 +27,7 @@ const rules = [
 export interface TreeReports {
   readonly warn: (message: string) => void;
   /** Names a damaged row when one is read. */
-  readonly nameDamage?: NameDamage | undefined;
+  readonly nameDamage?: DamageNamer | undefined;
 }
 
 /** Opens the tree in `directory`, which must be locked by the caller. */
@@ -62,7 +62,7 @@ export async function withRuns(
   const onMergeError = (error: unknown): void => {
     warn(`Runs in ${directory}/runs were not merged: ${toCronosError(error).message}`);
   };
-  await refuseWithoutManifest(disk, `${directory}/runs`, main.appliedIndex);
+  await requireManifest(disk, `${directory}/runs`, main.appliedIndex);
   const routed = await openRunTree(disk, `${directory}/runs`, { rules, onMergeError, nameDamage });
   return new RoutedTree({ main, routed, prefixes: rules.map(({ prefix }) => prefix) });
 }

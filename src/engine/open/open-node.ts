@@ -12,31 +12,31 @@ import { must } from "../../base/assert.ts";
 import { ClusterNode } from "../../cluster/cluster-node.ts";
 import { connectNode } from "../../cluster/connect-node.ts";
 import type { BrokerReport } from "../../cluster/broker-report.ts";
-import { connectPatiently } from "../../cluster/connect-patiently.ts";
-import type { NodeConnection, NodePlace } from "../../cluster/connect-node.ts";
+import { connectWithRetries } from "../../cluster/connect-patiently.ts";
+import type { NodeConnection, NodeConnectionOptions } from "../../cluster/connect-node.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
-import { defaultDeadlines } from "../../cluster/deadlines.ts";
+import { defaultClusterTimeouts } from "../../cluster/deadlines.ts";
 import { historyFile } from "../../cluster/history.ts";
 import type { HeldLog } from "../../cluster/log-holds.ts";
 import type { ClusterNodeOptions, Leader } from "../../cluster/node-options.ts";
 import type { NodeStream } from "../../cluster/node-stream.ts";
 import { NodeStreams } from "../../cluster/node-streams.ts";
 import { FindingsReporter } from "../../cluster/report-findings.ts";
-import { refuseDouble } from "../../cluster/node-request.ts";
-import { copyPlaceFile } from "../../cluster/copy-place-file.ts";
+import { rejectDuplicateNodeName } from "../../cluster/node-request.ts";
+import { copyProgressFile } from "../../cluster/copy-place-file.ts";
 import { toCronosError } from "../../base/errors.ts";
-import { catchUp } from "../../cluster/catch-up.ts";
+import { catchUpWithLeader } from "../../cluster/catch-up.ts";
 import { ReplicaProcess } from "../../cluster/replica-process.ts";
 import { peerName, shardCountOf } from "../../cluster/roster.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { expectedNodes, verifyReplicas } from "../../cluster/verify-replicas.ts";
-import type { Verification } from "../../cluster/verify-replicas.ts";
-import { StopPatience } from "../../cluster/stop-patience.ts";
+import type { ReplicaVerification } from "../../cluster/verify-replicas.ts";
+import { ShutdownTimeout } from "../../cluster/stop-patience.ts";
 import type { StreamAdmin } from "../../cluster/stream-keeper.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
-import type { FollowedRows } from "../../shard/following-shard.ts";
+import type { FollowerRows } from "../../shard/following-shard.ts";
 import type { DiskSpace } from "../../shard/disk-reserve.ts";
 import { inDirectory, spaceOf } from "../common/data-directory.ts";
 import { SpillFiles } from "../common/spill-files.ts";
@@ -60,7 +60,7 @@ export interface OpenNodeOptions extends Pick<
 > {
   readonly clock: Clock;
   readonly settings: EngineSettings;
-  readonly place: NodePlace;
+  readonly place: NodeConnectionOptions;
   readonly warn: (message: string) => void;
   /** The timeout for the initial connection to NATS; see connect-patiently.ts. */
   readonly patienceMs?: number | undefined;
@@ -70,7 +70,7 @@ export interface OpenNodeOptions extends Pick<
   /** Called when the node becomes a follower. The database is read-only and may be stale. */
   readonly follow?: (
     open: (reports: LeadingReports) => Engine,
-    rows: Pick<FollowedRows, "isEmpty">,
+    rows: Pick<FollowerRows, "isEmpty">,
   ) => Promise<Leader>;
   /** True if this process runs one of a node's several shards. */
   readonly isShard?: boolean;
@@ -95,7 +95,7 @@ export interface OpenNode {
   /** Hands leadership to another node. See ClusterNode.transfer(). */
   transfer(to?: string, isAwaited?: boolean): Promise<string>;
   /** Compares the data of all replicas. See verifyReplicas(). */
-  verify(after?: string): Promise<Verification>;
+  verify(after?: string): Promise<ReplicaVerification>;
   /** Waits for this node to catch up with the leader. See catchUp(). */
   catchUp(): Promise<boolean>;
   /** Prevents trimming of the log. See ClusterNode.holdLog(). */
@@ -135,12 +135,12 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
     const openStore = (directory: string) => openFileTree(disk, directory, { warn });
     const base = await openStore(`${path}/store`);
     closers.push(() => base.close());
-    const connection = await connectPatiently(() => connectNode(place, warn), options);
+    const connection = await connectWithRetries(() => connectNode(place, warn), options);
     closers.push(() => connection.close());
-    await refuseDouble(connection.peers, place.node);
+    await rejectDuplicateNodeName(connection.peers, place.node);
     connection.watch(warn);
     // Only the meta shard reports on the NATS servers, since all shards use the same ones.
-    if (place.shard === String(META)) {
+    if (place.shard === String(META_SHARD)) {
       const findings = new FindingsReporter({ clock, warn, report: () => connection.report() });
       closers.push(async () => findings.close());
     }
@@ -193,7 +193,7 @@ function filesOf(
 ): Pick<ClusterNodeOptions, "copyPlace" | "historyFile" | "setAside" | "onRowsLeft"> {
   const { disk } = parts;
   return {
-    copyPlace: copyPlaceFile(disk, path),
+    copyPlace: copyProgressFile(disk, path),
     historyFile: historyFile(disk, path),
     setAside: () => setAside(path, parts),
     onRowsLeft: async (replica, history) => {
@@ -214,13 +214,13 @@ interface OpenedParts extends Pick<OpenNode, "close" | "retire" | "streams" | "p
 function opened(
   node: ClusterNode,
   { connection, ...rest }: OpenedParts,
-  { clock, deadlines: { timeoutMs } = defaultDeadlines }: OpenNodeOptions,
+  { clock, deadlines: { timeoutMs } = defaultClusterTimeouts }: OpenNodeOptions,
 ): OpenNode {
   return {
     ...rest,
     streamAdmin: connection.streamAdmin,
     report: () => connection.report(),
-    catchUp: () => catchUp(node, { peers: connection.peers, clock, timeoutMs }),
+    catchUp: () => catchUpWithLeader(node, { peers: connection.peers, clock, timeoutMs }),
     transfer: (to, isAwaited) => node.transfer(to, isAwaited),
     verify: (after) => {
       const { process } = rest;
@@ -260,14 +260,14 @@ function opened(
 function stopOf(
   node: ClusterNode,
   { connection, streams, process }: Pick<OpenedParts, "connection" | "streams" | "process">,
-  { clock, warn, deadlines: { timeoutMs } = defaultDeadlines }: OpenNodeOptions,
+  { clock, warn, deadlines: { timeoutMs } = defaultClusterTimeouts }: OpenNodeOptions,
 ) {
   const giveUp = (): void => {
     warn("The NATS servers do not respond: the node shuts down without them");
     streams.close();
     connection.close().catch(() => undefined);
   };
-  const patience = new StopPatience({ clock, leases: connection.leases, timeoutMs, giveUp });
+  const patience = new ShutdownTimeout({ clock, leases: connection.leases, timeoutMs, giveUp });
   const begin = async (): Promise<void> => {
     patience.begin();
     process?.stopping();
@@ -313,7 +313,7 @@ function databases(
         return Engine.start({ ...given, release, freeBytes });
       }),
     ...(follow && {
-      follow: (rows: FollowedRows) =>
+      follow: (rows: FollowerRows) =>
         follow((reports) => {
           return Engine.follow({ ...reports, ...parts, rows, clock, settings });
         }, rows),

@@ -1,7 +1,7 @@
 /** Checks and removes shard directories, for the process that manages a data directory's shards. */
 import { CronosError } from "../../base/errors.ts";
 import { nodeFile } from "../../cluster/node-file.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { removeDirectory } from "../../ports/real-directories.ts";
@@ -32,7 +32,7 @@ export async function refuseHalfDetached(disk: Disk, dataDir: string): Promise<v
 
 /** Throws CORRUPTION unless the first `count` shards have their logs. */
 export async function checkShardsThere(disk: Disk, dataDir: string, count: number): Promise<void> {
-  for (let shard = META + 1; shard < count; shard++) {
+  for (let shard = META_SHARD + 1; shard < count; shard++) {
     const path = shardDirectory(dataDir, shard);
     if ((await findLogDirectory(disk, path)) !== undefined) continue;
     const state = (await disk.exists(path)) ? "is empty or has no log" : "is missing";

@@ -3,10 +3,10 @@
  * copy is itself a node directory, which `cronosdb repair --yes` can make standalone.
  */
 import { copyRows } from "../../cluster/copy-rows.ts";
-import { copyPlaceFile } from "../../cluster/copy-place-file.ts";
+import { copyProgressFile } from "../../cluster/copy-place-file.ts";
 import { historyFile } from "../../cluster/history.ts";
 import { nodeFile } from "../../cluster/node-file.ts";
-import { pageOf } from "../../cluster/row-pages.ts";
+import { encodeRowPage } from "../../cluster/row-pages.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 
@@ -25,10 +25,10 @@ export async function setAside(path: string, parts: AsideParts): Promise<string>
   await disk.makeDirectory(directory);
   await disk.syncDirectory(path);
   await nodeFile(disk, directory).write({ log: (await nodeFile(disk, path).read())?.log ?? "" });
-  const file = copyPlaceFile(disk, directory);
+  const file = copyProgressFile(disk, directory);
   const copy = await openStore(`${directory}/store`);
   try {
-    const ask = async (question: Buffer): Promise<Buffer> => pageOf(base, question);
+    const ask = async (question: Buffer): Promise<Buffer> => encodeRowPage(base, question);
     await copyRows({ base: copy, file, ask, newestIndex: () => base.appliedIndex });
   } finally {
     await copy.close();

@@ -3,7 +3,7 @@
  * in dependency order. Engine exposes them to protocols and the library.
  */
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { FollowingShard } from "../../shard/following-shard.ts";
+import { FollowerShard } from "../../shard/following-shard.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { Documents } from "../documents/documents.ts";
@@ -166,7 +166,7 @@ export class EngineServices {
   start(): void {
     const { clock, warn } = this.#parts;
     const shard = this.#shard;
-    if (!(shard instanceof FollowingShard)) this.#startWork();
+    if (!(shard instanceof FollowerShard)) this.#startWork();
     this.#retention = new RetentionKeeper({ shard, clock, models: this.seriesModels, warn });
   }
 

@@ -1,6 +1,6 @@
 /** Builds the shard options and the events model from EngineParts, and closes those parts. */
 import { epoch } from "../../base/ids.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { EventsModel } from "../../models/events/events-model.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ShardOptions } from "../../shard/shard-options.ts";
@@ -73,6 +73,6 @@ export function openEvents(shard: Shard, parts: EngineParts, fireLag: FireLag): 
     creditsMax: settings.maxCredits,
     marks,
     unreachedBytesMax: leading && UNREACHED_BYTES_MAX,
-    isMeta: () => (readIdentity(shard.tip)?.shard ?? META) === META,
+    isMeta: () => (readIdentity(shard.tip)?.shard ?? META_SHARD) === META_SHARD,
   });
 }

@@ -1,7 +1,7 @@
 /** Starts the shard and the events model on which an engine runs, as a writer or as a follower. */
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { StillClock } from "../../ports/still-clock.ts";
-import { FollowedLog, FollowingShard } from "../../shard/following-shard.ts";
+import { FollowerLog, FollowerShard } from "../../shard/following-shard.ts";
 import { Shard } from "../../shard/shard.ts";
 import type { EngineParts, FollowingParts } from "./engine-parts.ts";
 import { FireLag } from "../events/fire-lag.ts";
@@ -65,14 +65,14 @@ export function followShard({ rows, clock: queryClock, ...given }: FollowingPart
   running: RunningParts;
 } {
   const clock = new StillClock(queryClock);
-  const log = new FollowedLog(rows);
+  const log = new FollowerLog(rows);
   const release = async (): Promise<void> => {};
   const none = { release, freeBytes: async () => 0 };
   const parts = { ...given, ...none, clock, queryClock, log, isBaseLent: true };
-  const shard = FollowingShard.follow(rows, clock);
+  const shard = FollowerShard.follow(rows, clock);
   const fireLag = new FireLag();
   const model = openEvents(shard, parts, fireLag);
   model.rebuild(shard.tip);
-  const keysShard = FollowingShard.follow(rows, clock);
+  const keysShard = FollowerShard.follow(rows, clock);
   return { parts, running: { shard, model, fireLag, keysShard } };
 }

@@ -11,7 +11,7 @@ import { runLua } from "../../lua/runtime/state.ts";
 import type { Value } from "../../lua/runtime/values.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
-import { isBug } from "../../shard/operation.ts";
+import { isInternalError } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { RareWarnings } from "../common/rare-warnings.ts";
@@ -153,7 +153,7 @@ export class Scripts {
       this.#shard.run((tx) => evaluatedScripts.add(tx, cached.script.sha, source));
       cached.isStored = true;
     } catch (error) {
-      if (!isCronosError(error) || isBug(error)) throw error;
+      if (!isCronosError(error) || isInternalError(error)) throw error;
     }
   }
 

@@ -12,11 +12,11 @@ import {
 } from "../../models/commits/commit-tokens.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { CommitPlace, CommitRunner } from "../../shard/interactive-host.ts";
+import type { CommitPosition, CommitRunner } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { everything } from "../../shard/turns.ts";
-import type { Footprint, Turn } from "../../shard/turns.ts";
+import { exclusiveFootprint } from "../../shard/turns.ts";
+import type { TransactionFootprint, RetryPriority } from "../../shard/turns.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { RareWarnings } from "../common/rare-warnings.ts";
@@ -44,7 +44,7 @@ export class SessionTransactions {
   readonly #session: OwningSession;
   readonly #state: SessionState;
   /** The read and write sets of the last transaction, if it failed with a conflict. */
-  #failed: Footprint | undefined;
+  #failed: TransactionFootprint | undefined;
 
   constructor(parts: SessionTransactionsParts, session: OwningSession, state: SessionState) {
     this.#parts = parts;
@@ -59,7 +59,7 @@ export class SessionTransactions {
    */
   begin(isExclusive: boolean): Promise<void> | undefined {
     this.#state.namespaceNames.clear();
-    const failed = isExclusive ? everything : this.#failed;
+    const failed = isExclusive ? exclusiveFootprint : this.#failed;
     this.#failed = undefined;
     const turn = failed === undefined ? undefined : this.#parts.shard.turns.take(failed);
     if (isExclusive && turn !== undefined) turn.onOverdue = (ms) => this.#heldTooLong(ms);
@@ -85,7 +85,7 @@ export class SessionTransactions {
     );
   }
 
-  async #beginInTurn(turn: Turn): Promise<void> {
+  async #beginInTurn(turn: RetryPriority): Promise<void> {
     const { context } = this.#session;
     await turn.begun;
     // Writers that were waiting out backpressure run first.
@@ -112,7 +112,7 @@ export class SessionTransactions {
     transaction: InteractiveTransaction,
     token?: Key,
     through?: CommitRunner,
-  ): Promise<CommitPlace | undefined> {
+  ): Promise<CommitPosition | undefined> {
     this.#session.useTransaction(undefined);
     try {
       if (token !== undefined && transaction.hasWrites) {

@@ -11,8 +11,8 @@ import { typeRowOf } from "../../models/keys/key-types.ts";
 import { findHeader } from "../../models/keys/keys.ts";
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { Area } from "../../shard/turns.ts";
-import type { Footprint, Turn } from "../../shard/turns.ts";
+import { KeyRangeSet } from "../../shard/turns.ts";
+import type { TransactionFootprint, RetryPriority } from "../../shard/turns.ts";
 import type { RowsWatch, WatchedRange } from "../../shard/watched-rows.ts";
 
 /** The maximum number of keys that a session can watch at a time. */
@@ -43,7 +43,7 @@ export class SessionWatches {
   /** True if the last EXEC was aborted because a watched key had changed. */
   #hadConflict = false;
   /** The retry priority that the session holds until its next EXEC or UNWATCH. */
-  #priority: Turn | undefined;
+  #priority: RetryPriority | undefined;
 
   constructor(shard: Shard) {
     this.#shard = shard;
@@ -99,8 +99,8 @@ export class SessionWatches {
   }
 
   /** Returns the rows that a transaction watching these keys is assumed to read and write. */
-  #footprint(keys: KeyContext, names: readonly Key[]): Footprint {
-    const area = new Area();
+  #footprint(keys: KeyContext, names: readonly Key[]): TransactionFootprint {
+    const area = new KeyRangeSet();
     for (const key of names) {
       for (const { start, end } of rowsOf(keys, key)) area.deleteRange(start, end);
     }

@@ -12,8 +12,8 @@ import { namespacesBelow } from "../../models/namespaces/namespaces.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
-import type { Pending } from "../../shard/batch.ts";
-import type { CommitPlace, CommitRunner } from "../../shard/interactive-host.ts";
+import type { PendingWrites } from "../../shard/batch.ts";
+import type { CommitPosition, CommitRunner } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -199,7 +199,7 @@ export class Session {
     return this.#state.visibility.pending;
   }
 
-  get awaited(): Pending | undefined {
+  get awaited(): PendingWrites | undefined {
     return this.#state.visibility.awaited;
   }
 
@@ -291,7 +291,7 @@ export class Session {
     transaction: InteractiveTransaction,
     token?: Key,
     through?: CommitRunner,
-  ): Promise<CommitPlace | undefined> {
+  ): Promise<CommitPosition | undefined> {
     return this.#transactions.commit(transaction, token, through);
   }
 

@@ -9,18 +9,18 @@
  * Invariant: everything that a session has read or written is durable when the promise of settled()
  * resolves, if settled() was called afterwards in the same tick of the event loop.
  */
-import type { Pending } from "../../shard/batch.ts";
+import type { PendingWrites } from "../../shard/batch.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
 export class Visibility {
   readonly #shard: Shard;
   /** The newest record that the session's replies depend on. */
-  #awaited: Pending | undefined;
+  #awaited: PendingWrites | undefined;
   /** Whether settled() has returned the promise of `#awaited`, which reports a failed write. */
   #isReported = false;
   /** The record that a conflict has revealed. Later reads must not show an older state. */
-  #revealed: Pending | undefined;
+  #revealed: PendingWrites | undefined;
 
   constructor(shard: Shard) {
     this.#shard = shard;
@@ -63,7 +63,7 @@ export class Visibility {
   }
 
   /** The record that settled() would wait for. Unlike settled(), this reports no failure. */
-  get awaited(): Pending | undefined {
+  get awaited(): PendingWrites | undefined {
     return this.pending ? this.#awaited : undefined;
   }
 

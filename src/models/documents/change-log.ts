@@ -11,7 +11,7 @@ import { readDocument } from "../../bson/read.ts";
 import { Binary } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import type { Finishers } from "../../shard/spread.ts";
+import type { FinishHandlers } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { concerns, containsScope, overlaps, scopeOf, scopesAround } from "./change-scope.ts";
@@ -216,7 +216,7 @@ export class ChangeLog {
   }
 
   /** Changes of a prepared transaction get their numbers and times when it is finished. */
-  readonly finishers: Finishers = {
+  readonly finishers: FinishHandlers = {
     change: (tx, bytes) => this.add(tx, [decodeChange(0, bytes)]),
     "unwatched change": (tx, bytes) => this.#noteUnwatched(tx, decodeChange(0, bytes)),
     "unwatched writes": (tx, bytes) => this.addUnwatched(tx, ...decodeWrites(bytes)),

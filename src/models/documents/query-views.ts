@@ -10,7 +10,7 @@ import { filterOf } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
 import { sameBytes } from "../../shard/read-refresh.ts";
-import type { CheckedView, Query, QueryStates } from "../../shard/transaction.ts";
+import type { CheckedView, TrackedQuery, QueryStates } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { decodeBucket, encodeBucket } from "./bucket.ts";
 import { figuresOf } from "./figures.ts";
@@ -98,7 +98,7 @@ export function viewForCount(view: CheckedView, bucketId: number): ReadView {
  * Ignores changes to the multikey and long-key flags of a definition. These flags affect the plans
  * of other transactions, but neither their results nor the entries that they write.
  */
-const definitionQuery: Query = {
+const definitionQuery: TrackedQuery = {
   guidesPlans: true,
   affects(key, { before, after }) {
     return !isSameDefinition(before.get(key), after.get(key));

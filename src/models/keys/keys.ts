@@ -8,7 +8,7 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
-import type { Assumption, CheckedView, Transaction } from "../../shard/transaction.ts";
+import type { RowAssumption, CheckedView, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { emptyDamagedKey } from "./damaged-key.ts";
 import { headerExpiry, headerSize, headerType, writeHeaderStart } from "./header.ts";
@@ -160,11 +160,11 @@ function isThere(row: Uint8Array | undefined, now: number): boolean {
   return expiry === 0 || expiry > now;
 }
 
-function stays(wasThere: boolean, now: number): Assumption["holds"] {
+function stays(wasThere: boolean, now: number): RowAssumption["holds"] {
   return (row) => isThere(row, now) === wasThere;
 }
 
-function typeStays(type: KeyType, now: number): Assumption {
+function typeStays(type: KeyType, now: number): RowAssumption {
   return {
     holds: (row) => row !== undefined && isThere(row, now) && headerType(row) === type,
     // There is nothing to correct, but the callback's presence shows that a write depends on this
@@ -180,7 +180,7 @@ function typeStays(type: KeyType, now: number): Assumption {
 function replacing(
   { space, now, watcher }: KeyContext,
   write: { readonly key: Key; readonly seen: Uint8Array | undefined; readonly restsOn: RestsOn },
-): Assumption {
+): RowAssumption {
   const { key, seen, restsOn } = write;
   const was = countOf(seen);
   const expiryWas = seen === undefined ? 0 : headerExpiry(seen);

@@ -5,7 +5,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
-import type { Merge, Transaction } from "../../shard/transaction.ts";
+import type { MergeFunction, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { isLong, readEntry, rowValue, valueOf } from "./rows.ts";
 import type { ZEntry, ZSpace } from "./rows.ts";
@@ -55,7 +55,7 @@ export function zdelRange(tx: Transaction, space: ZSpace, { begin = "", end }: Z
 
 export interface ZChange {
   readonly key: Key;
-  readonly change: Merge;
+  readonly change: MergeFunction;
   /** Bytes that `change` keeps in memory. */
   readonly heldBytes?: number;
 }
@@ -70,7 +70,7 @@ export function zchange(
   { key, change, heldBytes = 0 }: ZChange,
 ): void {
   checkKey(key);
-  const merge: Merge = (bytes, stamp) => {
+  const merge: MergeFunction = (bytes, stamp) => {
     const before = bytes === undefined ? undefined : valueOf(key, bytes);
     const after = change(before, stamp);
     if (after === undefined) return undefined;

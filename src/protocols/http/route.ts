@@ -10,7 +10,7 @@ import type { Readable } from "node:stream";
 import type { KeyOperations } from "../../engine/operations/guarded-series-keys.ts";
 import type { BrokerReport } from "../../cluster/broker-report.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
-import type { Verification } from "../../cluster/verify-replicas.ts";
+import type { ReplicaVerification } from "../../cluster/verify-replicas.ts";
 import type { Arguments, Operation } from "../../engine/operations/operation.ts";
 import type { SeriesAccess } from "../../engine/operations/series-access.ts";
 import type { SeriesPrincipal } from "../../engine/series/access/series-principal.ts";
@@ -107,7 +107,7 @@ export interface HttpBackend {
    */
   transfer?(to?: string): Promise<string>;
   /** Compares the data of the cluster's nodes. Omitted on a standalone server. */
-  readonly verify?: ((after?: string) => Promise<Verification>) | undefined;
+  readonly verify?: ((after?: string) => Promise<ReplicaVerification>) | undefined;
   /** Reports and changes the shard layout. Set only if there are several shards. */
   readonly shards?: Pick<ShardControl, "status" | "change"> | undefined;
   /** Reports on the NATS servers that store the log. Omitted if the log is not in NATS. */

@@ -3,7 +3,7 @@
  * client registry.
  */
 import type { ClusterView } from "../../cluster/cluster-view.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Users } from "../../engine/auth/users.ts";
 import type { StatsSource } from "../../engine/common/metrics.ts";
 import type { Documents } from "../../engine/documents/documents.ts";
@@ -130,7 +130,7 @@ export class MongoServer {
     this.startedAt = clock.now();
     const { cluster } = options;
     const own = { isFollower: options.leader !== undefined, isClosing: () => this.isClosing };
-    const isFront = (options.relayLink?.links.own ?? META) !== META;
+    const isFront = (options.relayLink?.links.own ?? META_SHARD) !== META_SHARD;
     this.topology = cluster && new Topology({ clock, random, cluster, isFront, ...own });
   }
 

@@ -2,7 +2,7 @@
  * Carries MongoDB commands between processes; see relay.ts. It is created before the listener,
  * because services must be registered before the processes connect to each other.
  */
-import type { Handlers, Links, Service } from "../../cluster/links.ts";
+import type { ServiceHandlers, Links, LinkService } from "../../cluster/links.ts";
 import type { ProcessStatus } from "./traffic.ts";
 import type { Message } from "./wire/message.ts";
 
@@ -27,13 +27,13 @@ export interface RelayCalls {
 
 export class RelayLink {
   readonly links: Links;
-  readonly service: Service<RelayCalls>;
+  readonly service: LinkService<RelayCalls>;
   /** Installs the handlers. Incoming calls wait until the listener has called this. */
-  serve: (handlers: Handlers<RelayCalls>) => void = () => {};
+  serve: (handlers: ServiceHandlers<RelayCalls>) => void = () => {};
   readonly #running = new Map<Promise<Buffer>, readonly [process: number, client: number]>();
 
   constructor(links: Links) {
-    const served = new Promise<Handlers<RelayCalls>>((resolve) => (this.serve = resolve));
+    const served = new Promise<ServiceHandlers<RelayCalls>>((resolve) => (this.serve = resolve));
     this.links = links;
     this.service = links.offer<RelayCalls>("mongo", {
       run: async (from, command) => (await served).run(from, command),

@@ -12,8 +12,8 @@ import { must } from "../../base/assert.ts";
 import { getOrCreate, memoize } from "../../base/maps.ts";
 import { isDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { byProcess } from "../../cluster/links.ts";
-import { META, SHARDS_MAX } from "../../cluster/slot-map.ts";
+import { createPerShard } from "../../cluster/links.ts";
+import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { connectionClosed } from "../../engine/sessions/call-context.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { contextIn } from "../../sharding/documents/documents-host.ts";
@@ -50,7 +50,7 @@ export function relayOf(server: MongoServer): Relay | undefined {
 export class Relay {
   readonly #link: RelayLink;
   /** The clients of other processes, by process and id. */
-  readonly #guests = byProcess(() => new Map<number, MongoClient>());
+  readonly #guests = createPerShard(() => new Map<number, MongoClient>());
   readonly #contextIn: (database: string) => CallContext;
 
   constructor(server: MongoServer, link: RelayLink, dispatch: Dispatch) {
@@ -88,17 +88,17 @@ export class Relay {
 
   #processOf({ client, args }: Asked, { name }: MongoCommand): number {
     const { links } = this.#link;
-    if (args.has("autocommit")) return META;
+    if (args.has("autocommit")) return META_SHARD;
     const named = namedProcess(name, args);
     // If the cursor's process has exited, run the command locally, which reports that the cursor
     // was not found.
     if (named !== undefined) return links.to(named) === undefined ? links.own : named;
-    if (!onDocuments.has(name) || needsMeta(args)) return META;
+    if (!onDocuments.has(name) || needsMeta(args)) return META_SHARD;
     const bucket = args.value(args.name);
     const context = this.#contextIn(args.database);
     const found = typeof bucket === "string" && client.server.documents.findBucket(context, bucket);
-    if (!found) return META;
-    const [shard = META, other] = found.layout.shards;
+    if (!found) return META_SHARD;
+    const [shard = META_SHARD, other] = found.layout.shards;
     // Relay a large batch to its shard, because running it here would cost a round trip per
     // statement.
     const count = name === "update" || name === "delete" ? args.documents(`${name}s`).length : 1;
@@ -154,7 +154,7 @@ function admitConnection({ client: { account, slot, server }, args }: Asked): vo
 }
 
 function namedProcess(name: string, args: CommandArguments): number | undefined {
-  if (name === "killOp") return (args.number("op") ?? META) % SHARDS_MAX;
+  if (name === "killOp") return (args.number("op") ?? META_SHARD) % SHARDS_MAX;
   if (name !== "getMore" && name !== "killCursors") return undefined;
   const id = name === "getMore" ? args.value("getMore") : args.array("cursors")?.[0];
   return typeof id === "bigint" ? processOfCursor(id) : undefined;

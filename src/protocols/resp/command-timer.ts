@@ -43,7 +43,9 @@ export class CommandTimer {
     if (isKnown(request)) noteTime(client, request, this.#lastReading - startedAt);
   }
 
-  /** Records the end of a wait. Time spent blocked does not add to the latency of later commands. */
+  /**
+   * Records the end of a wait. Time spent blocked does not add to the latency of later commands.
+   */
   resume(wasBlocked: boolean): void {
     if (wasBlocked) this.#receivedAt = this.#server.clock.monotonic();
     this.#lastReading = -1;

@@ -7,7 +7,7 @@
  * Cluster clients, which are redirected with MOVED.
  */
 import { keySlot } from "../../base/crc16.ts";
-import { plainEnds } from "../../cluster/node-stream.ts";
+import { serializableEndpoints } from "../../cluster/node-stream.ts";
 import type { ConnectionEnds, LeaderRoute } from "../leader-route.ts";
 import type { RelayedConnection } from "../open-port.ts";
 import { keysOf } from "./command-keys.ts";
@@ -121,7 +121,7 @@ export class Relay {
   /** Connects to the leader and replays the client's settings. Rejects with UNAVAILABLE. */
   async connect(ends: ConnectionEnds): Promise<RelayedConnection> {
     const clientState = this.#wasReset ? undefined : ends.clientState;
-    const connection = await this.#leader.connect({ ...plainEnds(ends), clientState });
+    const connection = await this.#leader.connect({ ...serializableEndpoints(ends), clientState });
     const requests = [...this.#selection.values(), ...this.#repeat.values()];
     if (requests.length === 0) return connection;
     connection.write(Buffer.concat(requests));

@@ -3,7 +3,7 @@ import { natsSettings } from "./nats-settings.ts";
 import { replicaSettings } from "./replica-settings.ts";
 import { duration, flag, path } from "./setting-checks.ts";
 import { formatDuration } from "./units.ts";
-import { defaultDeadlines } from "../../cluster/deadlines.ts";
+import { defaultClusterTimeouts } from "../../cluster/deadlines.ts";
 import type { Setting } from "./setting.ts";
 
 export const clusterSettings = {
@@ -24,13 +24,13 @@ export const clusterSettings = {
   },
   "cluster-lease": {
     form: "duration",
-    default: formatDuration(defaultDeadlines.leaseMs),
+    default: formatDuration(defaultClusterTimeouts.leaseMs),
     help: "Lease of a cluster's leader: how long it may stall, and how long a failover waits",
     check: duration(2_000, 600_000),
   },
   "cluster-timeout": {
     form: "duration",
-    default: formatDuration(defaultDeadlines.timeoutMs),
+    default: formatDuration(defaultClusterTimeouts.timeoutMs),
     help: "How long a NATS server or another node may take to answer a simple request",
     check: duration(1_000, 60_000),
   },

@@ -1,4 +1,6 @@
-/** Declares the settings for the replicas of a cluster's shards. cluster-settings.ts includes them. */
+/**
+ * Declares the settings for the replicas of a cluster's shards. cluster-settings.ts includes them.
+ */
 import * as z from "zod";
 import { parseReplicaCount, REPLICAS_MAX, REPLICAS_MIN } from "../../cluster/assignment.ts";
 import { duration, parsed } from "./setting-checks.ts";

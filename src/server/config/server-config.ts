@@ -1,7 +1,7 @@
 /** Checks combinations of settings, and groups the settings by the component that uses them. */
 import { CronosError } from "../../base/errors.ts";
 import type { ReplicaCount } from "../../cluster/assignment.ts";
-import type { Deadlines } from "../../cluster/deadlines.ts";
+import type { ClusterTimeouts } from "../../cluster/deadlines.ts";
 import { engineSettings } from "../../engine/common/settings.ts";
 import type { EngineSettings } from "../../engine/common/settings.ts";
 import { defaultClusterName } from "../../log/jetstream/cluster-name.ts";
@@ -87,7 +87,7 @@ export interface ClusterConfig {
    * default.
    */
   readonly logBytesMax?: number;
-  readonly deadlines: Deadlines;
+  readonly deadlines: ClusterTimeouts;
   /** How long a stopping node may read the logs to bring its shards to the same point in time. */
   readonly alignMs: number;
   /** The number of replicas per shard in a new cluster. If omitted, the stored number is kept. */

@@ -3,7 +3,7 @@
  * when the links to the shards close.
  */
 import { must } from "../../base/assert.ts";
-import { keepStreams } from "../../cluster/stream-keeper.ts";
+import { reconcileStreams } from "../../cluster/stream-keeper.ts";
 import type { OpenNode } from "../../engine/open/open-node.ts";
 import { LeaderKeeper } from "../../sharding/leader-keeper.ts";
 import { ReplicaKeeper } from "../../sharding/replica-keeper.ts";
@@ -18,7 +18,7 @@ export function startKeepers(
 ): Pick<ControlParts, "leaders" | "replicas"> {
   const process = must(node.process);
   const { replaceAfterMs } = must(config.cluster);
-  void keepStreams({
+  void reconcileStreams({
     clock,
     replaceAfterMs,
     admin: node.streamAdmin,

@@ -1,8 +1,8 @@
 /**
  * Reports the gRPC and HTTP requests that gateways have served to the meta shard, for its metrics.
  */
-import type { Links, Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { Links, LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { within } from "../../ports/sleep.ts";
 import type { CallObservation } from "../../protocols/grpc/services/open-call.ts";
@@ -41,7 +41,7 @@ export class FrontReports {
   connections: () => ConnectionCounts = () => ({});
   readonly #links: Links;
   readonly #clock: Clock;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   #receivers: Receivers | undefined;
   #report: Report | undefined;
   #timer: Timer | undefined;
@@ -93,7 +93,7 @@ export class FrontReports {
   }
 
   #send(): void {
-    if (this.#report !== undefined) this.#service.tell(META, "served", this.#report);
+    if (this.#report !== undefined) this.#service.tell(META_SHARD, "served", this.#report);
     this.#timer?.cancel();
     this.#report = this.#timer = undefined;
   }

@@ -5,7 +5,7 @@
 import { availableParallelism } from "node:os";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { shardsHeldBy } from "../../cluster/assignment.ts";
-import type { Assignment, ReplicaCount } from "../../cluster/assignment.ts";
+import type { ReplicaAssignment, ReplicaCount } from "../../cluster/assignment.ts";
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { firstMap } from "../../sharding/moves/drop-maps.ts";
@@ -85,7 +85,7 @@ export class Planner {
    * Reports the plan on a follower, until the returned function is called. The leader's `announced`
    * assignment takes precedence, because the local copy of the plan may be outdated.
    */
-  follow(engine: Engine, announced: () => Assignment | undefined): () => void {
+  follow(engine: Engine, announced: () => ReplicaAssignment | undefined): () => void {
     const { clock } = this.#parts;
     const poll = (): void => {
       engine.refresh("keys");
@@ -151,7 +151,7 @@ export class Planner {
    * Reports the plan if it has changed. This reads the tip (the newest state), because a change
    * that is not durable yet may need a shard again.
    */
-  #tell(engine: Engine, isReached: boolean, announced?: Assignment): void {
+  #tell(engine: Engine, isReached: boolean, announced?: ReplicaAssignment): void {
     const {
       shardParts: {
         shard: { tip },

@@ -4,7 +4,7 @@
  * order.
  */
 import { once } from "node:events";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { holdLocksFor } from "../../ports/lock-holder.ts";
 import { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
@@ -34,7 +34,7 @@ export async function runShard({ parts, read, onStarted }: ShardOptions): Promis
   tellWarnings(log);
   const { clock } = parts;
   // Only the meta shard logs reloads and certificate warnings, which other shards would duplicate.
-  const quiet = place.shard === META ? log : log.child({}, { level: "silent" });
+  const quiet = place.shard === META_SHARD ? log : log.child({}, { level: "silent" });
   const tls = config.tls && new Certificate(config.tls, { clock, log: quiet, checked });
   let given: SettingValues | undefined;
   const settings = new RunningSettings(pinned(values, place), {

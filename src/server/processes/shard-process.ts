@@ -7,7 +7,7 @@ import type { Socket } from "node:net";
 import { isDeepStrictEqual } from "node:util";
 import { must } from "../../base/assert.ts";
 import { toCronosError } from "../../base/errors.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { KeptMetrics } from "../../sharding/topics/topic-loads.ts";
 import type { OpenNode } from "../../engine/open/open-node.ts";
@@ -129,7 +129,7 @@ export class ShardProcess {
 
   async #start(): Promise<Stop> {
     const { cluster } = this.#config;
-    const isMeta = this.#place.shard === META;
+    const isMeta = this.#place.shard === META_SHARD;
     if (isMeta) await this.#ports.listen();
     if (cluster === undefined) return isMeta ? this.#startMeta() : this.#startOther();
     return isMeta ? this.#startMetaOfNode(cluster) : this.#startOtherOfNode(cluster);

@@ -11,7 +11,7 @@ import type { Socket } from "node:net";
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
-import { plainEnds } from "../../cluster/node-stream.ts";
+import { serializableEndpoints } from "../../cluster/node-stream.ts";
 import type { SuspendedClient } from "../../cluster/node-stream.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { removeSocket, socketAddress } from "../../ports/local-socket.ts";
@@ -146,7 +146,7 @@ export class SharedPorts {
   }
 
   async #connect(port: SharedPortName, client: ConnectionEnds): Promise<Socket> {
-    const request: Request = { port, ends: plainEnds(client) };
+    const request: Request = { port, ends: serializableEndpoints(client) };
     const until = this.#clock.monotonic() + RESTART_MS_MAX;
     for (; this.#clock.monotonic() < until; await sleep(this.#clock, AGAIN_MS)) {
       const socket = this.#open(request);

@@ -9,8 +9,8 @@
  *           all shards, and brings the shards to the same point in time (in a cluster)
  */
 import { toCronosError } from "../../base/errors.ts";
-import { LAST_CLIENTS_MS } from "../../cluster/deadlines.ts";
-import { firstShards, META } from "../../cluster/slot-map.ts";
+import { HANDOVER_GRACE_MS } from "../../cluster/deadlines.ts";
+import { shardNumbers, META_SHARD } from "../../cluster/slot-map.ts";
 import { furtherShards } from "../../engine/layout/directories.ts";
 import {
   checkMetaThere,
@@ -83,7 +83,7 @@ export class Supervisor {
       const shared = sharesMongo(this.#config) ? this.#config : withoutMongo;
       await this.#ports.listen(shared, this.#parts.probes);
       this.#following = new Promise((resolve) => (this.#isStarted = resolve));
-      const meta = this.#fork(META);
+      const meta = this.#fork(META_SHARD);
       const { held, stored, isEmpty } = await meta.says("planned");
       const isNode = this.#config.cluster !== undefined;
       // A cluster node copies missing shards from other nodes instead.
@@ -109,7 +109,7 @@ export class Supervisor {
   }
 
   reload(): void {
-    this.#children.get(META)?.order("reload");
+    this.#children.get(META_SHARD)?.order("reload");
   }
 
   /** Stops all shard processes. Rejects if a process did not close its shard cleanly. */
@@ -140,7 +140,7 @@ export class Supervisor {
     }
     await Promise.allSettled(children.map((child) => child.says("retired")));
     const hasHandedOver = children.some((child) => child.heard("retired")?.hasHandedOver === true);
-    if (hasHandedOver) await sleep(this.#parts.clock, LAST_CLIENTS_MS);
+    if (hasHandedOver) await sleep(this.#parts.clock, HANDOVER_GRACE_MS);
   }
 
   /**
@@ -177,8 +177,8 @@ export class Supervisor {
     const serving = awake.filter(([, child]) => child.heard("serving")?.isOn === true);
     // During an upgrade only the meta shard serves MongoDB, as older nodes accept no relayed
     // commands.
-    const isOfMeta = port === "mongo" && this.#children.get(META)?.heard("upgrading")?.isOn;
-    const meta = awake.filter(([shard]) => shard === META);
+    const isOfMeta = port === "mongo" && this.#children.get(META_SHARD)?.heard("upgrading")?.isOn;
+    const meta = awake.filter(([shard]) => shard === META_SHARD);
     const ready = serving.length === 0 || isOfMeta === true ? meta : serving;
     const isOpen = this.#state === "ready" || this.#state === "handing over";
     return isOpen ? ready.map(([, child]) => child) : [];
@@ -224,12 +224,12 @@ export class Supervisor {
     } else if (message.kind === "planned") this.#followSoon(message);
     else if (message.kind === "surplus") this.#removeSoon(shard);
     else if (message.kind === "pong" || message.kind === "serving") this.#ports.handOut();
-    else if (message.kind === "reloaded" && shard === META) this.#reloaded(message.values);
+    else if (message.kind === "reloaded" && shard === META_SHARD) this.#reloaded(message.values);
   }
 
   #reloaded(values: SettingValues): void {
     this.#values = values;
-    for (const [shard, child] of this.#children) if (shard !== META) child.order(values);
+    for (const [shard, child] of this.#children) if (shard !== META_SHARD) child.order(values);
     try {
       const { tls } = serverConfig(values);
       if (tls !== undefined) this.#parts.certificate?.reload(tls);
@@ -239,7 +239,7 @@ export class Supervisor {
   }
 
   #followSoon(plan: Planned): void {
-    const meta = this.#children.get(META);
+    const meta = this.#children.get(META_SHARD);
     this.#plan = plan;
     this.#following = this.#following.then(async () => {
       // Only the newest plan may remove shards, because an outdated plan may list too few.
@@ -312,7 +312,7 @@ export class Supervisor {
     await refuseHalfDetached(disk, dataDir);
     if (cluster !== undefined) return found;
     await checkMetaThere(disk, dataDir);
-    return firstShards(Math.max(...found) + 1);
+    return shardNumbers(Math.max(...found) + 1);
   }
 }
 

@@ -6,8 +6,8 @@ import type { CronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { notRunError } from "../../base/outcome.ts";
-import type { Links, Service } from "../../cluster/links.ts";
-import { followsError } from "../../shard/following-shard.ts";
+import type { Links, LinkService } from "../../cluster/links.ts";
+import { followerError } from "../../shard/following-shard.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { KeysUse } from "../transactions/coordinator.ts";
 import { keyOperations } from "../transactions/key-operations.ts";
@@ -31,7 +31,7 @@ interface Calls {
 
 export class CopiedKeys implements KeyCalls {
   readonly #parts: ShardParts & { readonly links: Links };
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   #known = { row: noBytes as Uint8Array, map: placementIn(undefined) };
 
   constructor(parts: ShardParts & { readonly links: Links }) {
@@ -70,7 +70,7 @@ export class CopiedKeys implements KeyCalls {
     name: Name,
     ...args: ArgumentsOf<Name>
   ): Promise<ResultOf<Name>> {
-    if (isWrite) throw followsError();
+    if (isWrite) throw followerError();
     const { version } = this.map;
     return (await this.#service.call(shard, "operate", version, namespace, name, args)) as never;
   }

@@ -7,12 +7,12 @@
  * shards, so each replica first confirms that it has the data that the reader expects. If it does
  * not, or if the node has no replica of a shard, the read goes to the leaders.
  */
-import { defaultDeadlines } from "../../cluster/deadlines.ts";
+import { defaultClusterTimeouts } from "../../cluster/deadlines.ts";
 import { Links } from "../../cluster/links.ts";
-import type { LinksParts, Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinksParts, LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { within } from "../../ports/sleep.ts";
-import { followsError } from "../../shard/following-shard.ts";
+import { followerError } from "../../shard/following-shard.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { CopiedDocuments, isReadOfDocuments } from "../documents/copied-documents.ts";
 import { CopiedTopics, isReadOfTopics } from "../topics/copied-topics.ts";
@@ -44,14 +44,14 @@ export class NodeCopies {
   readonly documents: CopiedDocuments;
   readonly #engine: Engine;
   readonly #topics: CopiedTopics;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
 
   /** The links are not opened until start(), so callers can still register services on them. */
   constructor(engine: Engine, options: CopiesOptions) {
     const { series, topics, ...own } = engine.shardParts;
     const refusal: LinksParts["refusal"] = (name, args) => {
       const isRead = isReadOfTopics(name, args) || isReadOfDocuments(name, args);
-      return isRead || reads.test(name) ? undefined : followsError();
+      return isRead || reads.test(name) ? undefined : followerError();
     };
     // These links never cause writes, so they need not exchange the shards' times.
     const time = { now: 0, notBefore: () => {} };
@@ -71,7 +71,7 @@ export class NodeCopies {
         return hasData && this.keys.map.version === version;
       },
     });
-    if (links.own !== META || !engine.follows) return;
+    if (links.own !== META_SHARD || !engine.follows) return;
     series.models.spread.readThrough({ links, service: points });
     engine.shards = this.#asShards();
   }
@@ -79,7 +79,7 @@ export class NodeCopies {
   async start(): Promise<void> {
     const { links } = this;
     await links.listen();
-    for (let shard = META; shard < links.own; shard++) links.dial(shard);
+    for (let shard = META_SHARD; shard < links.own; shard++) links.dial(shard);
   }
 
   /**
@@ -87,7 +87,7 @@ export class NodeCopies {
    * false if the read must go to the leaders, because a replica lacks data or has not replied
    * within twice the timeout.
    */
-  async show(timeoutMs = defaultDeadlines.timeoutMs): Promise<boolean> {
+  async show(timeoutMs = defaultClusterTimeouts.timeoutMs): Promise<boolean> {
     this.#engine.refresh();
     const { version, shards } = this.keys.map;
     const shares = this.#topics.shares;
@@ -105,7 +105,7 @@ export class NodeCopies {
   #asShards(): OtherShards {
     const run: WithCoordinator = async (work) => work(this.keys);
     const keysOf = (namespace: string) => routedKeys(run, namespace);
-    const apart = () => Promise.reject(followsError());
+    const apart = () => Promise.reject(followerError());
     const zmapOf = (namespace: string) => routedZMap({ run, apart, namespace });
     const { events, counts } = this.#topics.readAll();
     const nothing = (): undefined => undefined;

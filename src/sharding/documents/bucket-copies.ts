@@ -7,8 +7,8 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import { assert, must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { encodeBucket } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { movedBucket } from "../../models/documents/placement-rules.ts";
@@ -49,7 +49,7 @@ export interface CopyCalls {
 }
 
 export class BucketCopies {
-  readonly service: Service<CopyCalls>;
+  readonly service: LinkService<CopyCalls>;
   readonly #host: PartsHost;
   /** The writer of the new copy, while this shard is the target of a move. */
   #writer: CopyWriter | undefined;
@@ -94,7 +94,7 @@ export class BucketCopies {
       },
       end,
     });
-    host.links.onDown((other) => void (other === META && end()));
+    host.links.onDown((other) => void (other === META_SHARD && end()));
   }
 
   async #reach(move: MoveName, phase: MovePhase): Promise<void> {

@@ -1,5 +1,5 @@
 /** Reports the load of each bucket to the load balancer, and decides which buckets it may move. */
-import type { Service } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
 import { isMovable } from "../../models/documents/placement-rules.ts";
@@ -36,7 +36,7 @@ interface Calls {
 export class BucketLoads implements UnitKind {
   readonly #host: PartsHost;
   readonly #placer: () => BucketPlacer;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /** The monotonic time in ms at which a transaction last used each bucket, by bucket id. */
   readonly #transacted = new Map<number, number>();
   /** The cached number of buckets on each shard. */

@@ -6,7 +6,7 @@
 import { must } from "../../base/assert.ts";
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { checkLayout } from "../../models/documents/placement-rules.ts";
 import { placementOf } from "../../models/documents/placement.ts";
@@ -60,7 +60,7 @@ export class BucketPlacer {
   /** Moves the whole bucket to one shard. Throws synchronously if the request is invalid. */
   place(name: BucketName, shard: number): Promise<void> {
     return this.#request(name, () => {
-      const shards = [...new Set([META, ...this.#owners])];
+      const shards = [...new Set([META_SHARD, ...this.#owners])];
       if (shards.includes(shard)) return { shards: [shard] };
       const text = `Shard must be one of ${shards.join(", ")}: got ${shard}`;
       throw new CronosError("INVALID_ARGUMENT", text);
@@ -79,7 +79,7 @@ export class BucketPlacer {
   async gather(): Promise<void> {
     const choose: ChooseLayout = ({ key, shards }) => {
       const owners = this.#owners;
-      if (shards.every((shard) => shard === META || owners.includes(shard))) return undefined;
+      if (shards.every((shard) => shard === META_SHARD || owners.includes(shard))) return undefined;
       return { key, shards: key ? owners : [this.#host.loadBalancer.leastLoadedOf(owners)] };
     };
     // A move that began under the previous plan may still put a bucket on a drained shard.
@@ -93,7 +93,7 @@ export class BucketPlacer {
 
   get #owners(): readonly number[] {
     const owners = this.#host.owners();
-    return owners.length === 0 ? [META] : owners;
+    return owners.length === 0 ? [META_SHARD] : owners;
   }
 
   #request(name: BucketName, choose: () => Layout): Promise<void> {
@@ -116,7 +116,7 @@ export class BucketPlacer {
     const choose: ChooseLayout = () => {
       const owners = this.#owners;
       if (key !== undefined) return { key, shards: owners };
-      const isKept = shards.every((shard) => shard === META || owners.includes(shard));
+      const isKept = shards.every((shard) => shard === META_SHARD || owners.includes(shard));
       return isKept ? { shards } : undefined;
     };
     this.#move(bucket, choose).catch(() => {});

@@ -6,9 +6,9 @@
 import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { allApplied } from "../../base/outcome.ts";
-import { lostAnswer } from "../../cluster/link.ts";
+import { lostResponseError } from "../../cluster/link.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { connectionClosed } from "../../engine/sessions/call-context.ts";
@@ -67,7 +67,7 @@ export class BucketRoutes {
     const name = call.request.bucket;
     return this.retrying(context, name, () => {
       const target = this.find(context, name);
-      if (target === undefined && links.own !== META) return this.onMeta(context, call);
+      if (target === undefined && links.own !== META_SHARD) return this.onMeta(context, call);
       let result: MaybePromise<ResultOf<Name>>;
       if (target === undefined) result = callOn(calls, context, call);
       else {
@@ -114,7 +114,7 @@ export class BucketRoutes {
     call: PartCall<Name>,
   ): Promise<ResultOf<Name>> {
     if (context.transaction !== undefined) throw bucketAway(call.request.bucket);
-    return this.#server.call(META, { ...call, namespace: context.namespaceName }, context);
+    return this.#server.call(META_SHARD, { ...call, namespace: context.namespaceName }, context);
   }
 
   /**
@@ -128,7 +128,8 @@ export class BucketRoutes {
   ): MaybePromise<ResultOf<Name>> {
     const { links, held, traffic } = this.host;
     const { context, bucket } = target;
-    const isDirect = context.transaction === undefined ? held.isEmpty : isOnlyOn(bucket, META);
+    const isDirect =
+      context.transaction === undefined ? held.isEmpty : isOnlyOn(bucket, META_SHARD);
     if (shard !== links.own || !isDirect || call.mode) return this.send(target, shard, call);
     if (this.host.batches.of(context)?.links.size) return this.send(target, shard, call);
     if (unseenEvents(this.host, context, bucket.name) !== undefined) context.seeNewest();
@@ -182,7 +183,7 @@ export class BucketRoutes {
   async together<T>({ context }: Target, writes: () => Promise<T>[]): Promise<T[]> {
     if (context.transaction !== undefined) return this.orEnd(context, () => allEnded(writes()));
     return allApplied(writes()).catch((error: unknown) => {
-      throw isCronosError(error, "UNAVAILABLE") ? lostAnswer() : error;
+      throw isCronosError(error, "UNAVAILABLE") ? lostResponseError() : error;
     });
   }
 

@@ -9,9 +9,9 @@
 import { asBuffer } from "../../base/as-buffer.ts";
 import type { Key } from "../../base/key.ts";
 import { readField } from "../../bson/read.ts";
-import { RESTART_MS_MAX, shardDown } from "../../cluster/links.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { RESTART_MS_MAX, shardDownError } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { decodeBucket, withShapeOf } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { dropEntries, dropUnused } from "../../models/documents/catalog.ts";
@@ -56,7 +56,7 @@ export class CatalogCopy {
    */
   wasSent = false;
   readonly #host: DocumentsHost;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /**
    * The definitions that the meta shard has sent or, on another shard, that were received but are
    * not stored yet.
@@ -76,7 +76,7 @@ export class CatalogCopy {
     });
     shard.attach({ rebuild: () => void (this.#hasRemoteBuckets = undefined) });
     // Nothing is sent until a bucket is placed, so earlier releases never see these calls.
-    if (links.own === META) {
+    if (links.own === META_SHARD) {
       for (const [key, row] of shard.tip.range(definitions.start, definitions.end)) {
         if (isPlaced(row)) this.#rows.set(key, Buffer.from(row));
       }
@@ -85,24 +85,24 @@ export class CatalogCopy {
       links.onUp((other) => void (this.#rows.size > 0 && this.#sendAll(other)));
       return;
     }
-    links.onDown((other) => void (other === META && (this.#hasAll = false)));
+    links.onDown((other) => void (other === META_SHARD && (this.#hasAll = false)));
     links.onUp((other) => {
-      if (other !== META) return;
+      if (other !== META_SHARD) return;
       this.#hasAll = !this.#isStoring && this.#stored().length === 0;
-      if (!this.#hasAll) this.#service.tell(META, "resend");
+      if (!this.#hasAll) this.#service.tell(META_SHARD, "resend");
     });
   }
 
   /** Whether this shard has stored all definitions that the meta shard has acknowledged. */
   get isCurrent(): boolean {
-    return this.#host.links.own === META || (this.#hasAll && !this.#isStoring);
+    return this.#host.links.own === META_SHARD || (this.#hasAll && !this.#isStoring);
   }
 
   /** Waits until `isCurrent` is true. Rejects with UNAVAILABLE on timeout. */
   async whenCurrent(): Promise<void> {
     const { clock, links } = this.#host;
     for (let ms = 0; !this.isCurrent; ms += AGAIN_MS) {
-      if (ms >= RESTART_MS_MAX || links.isClosed) throw shardDown(META);
+      if (ms >= RESTART_MS_MAX || links.isClosed) throw shardDownError(META_SHARD);
       await sleep(clock, AGAIN_MS);
     }
   }
@@ -120,7 +120,7 @@ export class CatalogCopy {
 
   /**
    * Returns a function that sends the operation's catalog changes to the other shards, if it has
-   * any. Runs on the meta shard; see Spread.copying().
+   * any. Runs on the meta shard; see CrossShardHooks.copying().
    */
   copying(operation: Operation): (() => Promise<void>) | undefined {
     let rows: Rows | undefined;
@@ -225,7 +225,7 @@ export class CatalogCopy {
 }
 
 export function isAway(bucket: Bucket): boolean {
-  return !isOnlyOn(bucket, META) || bucket.placement?.move !== undefined;
+  return !isOnlyOn(bucket, META_SHARD) || bucket.placement?.move !== undefined;
 }
 
 function isPlaced(row: Uint8Array | undefined): boolean {

@@ -8,8 +8,8 @@
 import { assert, must } from "../../base/assert.ts";
 import { keyFromBytes, keyToBytes, keyU48 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { decodeChange, nextNumber, timeOf } from "../../models/documents/changes.ts";
 import { changeKey, collectedKey, readChangeKey } from "../../models/documents/rows.ts";
 import { within } from "../../ports/sleep.ts";
@@ -36,7 +36,7 @@ export class ChangeOutbox {
   /** Set during an operation that may store changes although nothing is watched yet. */
   isBeginning = false;
   readonly #host: Host;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /**
    * Changes numbered below `#logged` are in this shard's log. Changes below `#sent` are also on the
    * meta shard.
@@ -54,12 +54,12 @@ export class ChangeOutbox {
     this.#service = host.links.offer<Calls>("document changes", {
       collect: (from, batch) => this.#collect(from, batch),
     });
-    host.links.onUp((other) => void (other === META && this.#sendOrRetry()));
+    host.links.onUp((other) => void (other === META_SHARD && this.#sendOrRetry()));
   }
 
   /**
    * Returns a function that sends the operation's changes to the meta shard, if it has any. See
-   * Spread.copying().
+   * CrossShardHooks.copying().
    */
   copying(operation: Operation): (() => Promise<void>) | undefined {
     const { parts, shard, clock, traffic } = this.#host;
@@ -75,7 +75,7 @@ export class ChangeOutbox {
 
   /** Resolves when the meta shard has all changes that are in the log now. */
   async send(): Promise<void> {
-    if (this.#host.links.own === META) return;
+    if (this.#host.links.own === META_SHARD) return;
     // Yield first, so that the other operations of the same record are sent in the same batch.
     await Promise.resolve();
     for (const end = this.#logged; this.#sent < end;) {
@@ -89,9 +89,9 @@ export class ChangeOutbox {
    */
   catchUp(): Promise<void> | undefined {
     const { links, parts, shard } = this.#host;
-    if (links.own === META || !parts.changes.isKeeping) return undefined;
+    if (links.own === META_SHARD || !parts.changes.isKeeping) return undefined;
     if (this.#sent >= Math.min(this.#logged, nextNumber(shard.durable))) return undefined;
-    const starting = links.to(META) === undefined ? links.whenUp(META) : undefined;
+    const starting = links.to(META_SHARD) === undefined ? links.whenUp(META_SHARD) : undefined;
     return starting?.then(() => this.send()) ?? this.send();
   }
 
@@ -124,7 +124,7 @@ export class ChangeOutbox {
       batch.push([readChangeKey(key), Buffer.from(row)]);
     }
     if (batch.length > 0) {
-      await this.#service.call(META, "collect", batch);
+      await this.#service.call(META_SHARD, "collect", batch);
       const remove = (tx: Transaction): void => {
         for (const [number] of batch) tx.delete(changeKey(number));
       };
@@ -141,7 +141,7 @@ export class ChangeOutbox {
    * exclusive transaction here may be waiting for the sender.
    */
   async #collect(from: number, batch: readonly Change[]): Promise<void> {
-    assert(this.#host.links.own === META, "Only the meta shard may collect changes");
+    assert(this.#host.links.own === META_SHARD, "Only the meta shard may collect changes");
     if (this.#earlier.size > 0) await Promise.allSettled(this.#earlier);
     const { shard, parts } = this.#host;
     shard.run((tx) => {

@@ -4,12 +4,12 @@
  * that of the meta shard's replica refuses the call, which is retried until both agree.
  */
 import type { Links } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { viewOf } from "../../engine/documents/view-definition.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf } from "../../models/documents/placement.ts";
-import { followsError } from "../../shard/following-shard.ts";
+import { followerError } from "../../shard/following-shard.ts";
 import { HeldRows } from "../transactions/held-rows.ts";
 import { BucketRoutes } from "./bucket-routes.ts";
 import { BucketTraffic } from "./bucket-traffic.ts";
@@ -48,7 +48,8 @@ export class CopiedDocuments {
     const host = own as unknown as PartsHost;
     this.#host = { ...host, batches: new WriteBatches(host) };
     const routes = new BucketRoutes(this.#host);
-    if (links.own === META && engine.follows) documents.readThrough(routedCalls(routes, refuse));
+    if (links.own === META_SHARD && engine.follows)
+      documents.readThrough(routedCalls(routes, refuse));
   }
 
   /**
@@ -67,5 +68,5 @@ export class CopiedDocuments {
 }
 
 function refuse(): never {
-  throw followsError();
+  throw followerError();
 }

@@ -12,7 +12,7 @@ import { pushTo } from "../../base/maps.ts";
 import { partlyApplied } from "../../base/outcome.ts";
 import { findElement } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { lostAnswer } from "../../cluster/link.ts";
+import { lostResponseError } from "../../cluster/link.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import type {
   FailedStatement,
@@ -191,7 +191,7 @@ class DividedInsert {
 
   #afterSteps(error: unknown): unknown {
     if (this.#target.context.transaction !== undefined) return error;
-    return isCronosError(error, "UNAVAILABLE") ? lostAnswer() : partlyApplied(error);
+    return isCronosError(error, "UNAVAILABLE") ? lostResponseError() : partlyApplied(error);
   }
 
   /**

@@ -3,7 +3,7 @@
  * coordinator of their own.
  */
 import { isCronosError } from "../../base/errors.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
@@ -38,7 +38,7 @@ export function coordinatedTransaction(host: DocumentsHost, session: Session): T
         // Without a consistent snapshot of all shards, snapshot isolation could read half of
         // another transaction unnoticed.
         if (isExclusive !== true && !coordinator.isAligned) throw voided(processGone);
-        coordinator.use(META, false);
+        coordinator.use(META_SHARD, false);
       } catch (error) {
         coordinator.close();
         throw error;

@@ -6,15 +6,15 @@
  *   2. The meta shard stores the recent changes in time order. Outboxes wait until then.
  *   3. Each shard confirms that step 1 is durable. If one does not, the history is discarded.
  */
-import { shardDown } from "../../cluster/links.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { shardDownError } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { overlaps } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { changesFrom, nextNumber } from "../../models/documents/changes.ts";
 import type { RecentPart } from "../../models/documents/recent-parts.ts";
 import { within } from "../../ports/sleep.ts";
-import { RowsLocked } from "../../shard/spread.ts";
+import { RowsLockedError } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { withoutQuotas } from "../links/own-shard.ts";
 import type { ChangeOutbox } from "./change-outbox.ts";
@@ -34,7 +34,7 @@ interface Calls {
 export class FirstWatch {
   readonly #host: PartsHost;
   readonly #outbox: ChangeOutbox;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /** The scopes whose history the meta shard is still collecting. */
   readonly #begun = new Map<WatchedScope, Promise<number>>();
   /** For each scope, resolves when this shard's handover of its recent changes is durable. */
@@ -48,7 +48,7 @@ export class FirstWatch {
       confirm: (_from, scope) => {
         const durable = this.#handed.get(scope);
         this.#handed.delete(scope);
-        return durable ?? Promise.reject(shardDown(host.links.own));
+        return durable ?? Promise.reject(shardDownError(host.links.own));
       },
     });
   }
@@ -70,7 +70,7 @@ export class FirstWatch {
   async #begin(scope: WatchedScope): Promise<number> {
     const { links, routes, shard, parts } = this.#host;
     const all = new Set([...routes.map.shards, ...links.others]);
-    const shards = [...all].filter((each) => each !== META);
+    const shards = [...all].filter((each) => each !== META_SHARD);
     const first = await this.#outbox.after(this.#store(scope, shards));
     const confirmed = shards.map((each) => this.#service.call(each, "confirm", scope));
     if ((await this.#answers(confirmed)) === undefined) {
@@ -106,7 +106,7 @@ export class FirstWatch {
       this.#handed.set(scope, durable);
       return part;
     } catch (error) {
-      if (!(error instanceof RowsLocked)) throw error;
+      if (!(error instanceof RowsLockedError)) throw error;
       return error.rerun(() => this.#handOver(scope, bytesMax));
     }
   }

@@ -10,7 +10,7 @@ import { allApplied, partlyApplied } from "../../base/outcome.ts";
 import { orderedKey } from "../../bson/ordered-key.ts";
 import { documentOf } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { lostAnswer } from "../../cluster/link.ts";
+import { lostResponseError } from "../../cluster/link.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { idOf } from "../../engine/documents/buckets.ts";
 import type { DocumentCursor, FindRequest } from "../../engine/documents/documents-api.ts";
@@ -63,7 +63,7 @@ export class ListedWrite<Name extends "update" | "delete"> {
       // An invalid update must fail even if nothing matches.
       if (lists.flat().length === 0) must(lists[0]).push([]);
       await this.#writeAll(lists, 1).catch((error: unknown) => {
-        if (isCronosError(error, "UNAVAILABLE")) throw lostAnswer();
+        if (isCronosError(error, "UNAVAILABLE")) throw lostResponseError();
         throw this.#results.length > 0 ? partlyApplied(error) : error;
       });
       return this.#results;

@@ -7,8 +7,8 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { decodeBucket, withShapeOf } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -39,11 +39,11 @@ const DRAINS_MAX = 30;
 const BRAKE_MS_MAX = 100;
 
 export interface MovesHost extends PartsHost {
-  readonly copies: Service<CopyCalls>;
+  readonly copies: LinkService<CopyCalls>;
 }
 
 export async function moveBucket(host: MovesHost, bucket: Bucket, layout: Layout): Promise<void> {
-  assert(host.links.own === META, "Only the meta shard may move a bucket");
+  assert(host.links.own === META_SHARD, "Only the meta shard may move a bucket");
   const steps = new BucketMoveSteps(host, bucket, layout);
   await runMove(host, steps);
   if (!steps.isDone) throw moveInterrupted();
@@ -116,7 +116,7 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
       return false;
     }
     await this.#enter("held");
-    const drained = this.#reached([META, ...links.others]);
+    const drained = this.#reached([META_SHARD, ...links.others]);
     if ((await within(clock, DRAIN_MS_MAX, drained)) !== undefined) return true;
     if (++this.#drains === DRAINS_MAX) {
       throw new CronosError("TIMEOUT", `Long writes to '${this.#name.name}' did not end`);

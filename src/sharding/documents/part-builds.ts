@@ -1,6 +1,6 @@
 /** Builds an index on the other shards of its bucket, and follows their progress. */
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { progressOf } from "../../engine/documents/index-definitions.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { placementOf } from "../../models/documents/placement.ts";
@@ -23,7 +23,7 @@ export class PartBuilds {
    */
   readonly progress = new Map<number, number>();
   readonly #host: PartsHost;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
 
   constructor(host: PartsHost) {
     const { links, parts, catalog, shard } = (this.#host = host);
@@ -47,7 +47,7 @@ export class PartBuilds {
     const forget = (): void => void this.progress.delete(indexId);
     if (!this.progress.has(indexId)) parts.builder.build(indexId).then(forget, forget);
     this.progress.set(indexId, 0);
-    const others = placementOf(bucket).shards.filter((each) => each !== META);
+    const others = placementOf(bucket).shards.filter((each) => each !== META_SHARD);
     const builds = others.map((each) => service.call(each, "build", indexId).then(readAnswer));
     const name = { namespaceId: bucket.namespaceId, name: bucket.name };
     while ((await within(clock, PROGRESS_MS, Promise.all(builds))) === undefined) {

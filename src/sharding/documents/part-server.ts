@@ -5,9 +5,9 @@
 import { assert, must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { memoize } from "../../base/maps.ts";
-import { byProcess } from "../../cluster/links.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { createPerShard } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type {
   AggregateRequest,
   DocumentCursor,
@@ -78,19 +78,19 @@ interface OpenCursor {
 
 export class PartServer {
   readonly #host: PartsHost;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /**
    * The open cursors of each calling process. The caller limits and expires them together with its
    * local cursors.
    */
-  readonly #cursors = byProcess(() => new Map<number, OpenCursor>());
+  readonly #cursors = createPerShard(() => new Map<number, OpenCursor>());
   /**
    * Returns a cached read context for a namespace. A new session would wait for all writes in
    * flight when it resolves the namespace.
    */
   readonly #readerIn: (namespace: string) => CallContext;
   /** The calls in progress, by process. */
-  readonly #running = byProcess(() => new Map<number, Interruptions>());
+  readonly #running = createPerShard(() => new Map<number, Interruptions>());
   #lastId = 0;
 
   constructor(host: PartsHost) {
@@ -210,7 +210,7 @@ export class PartServer {
   #run(from: number, context: CallContext, call: AddressedCall): MaybePromise<unknown> {
     const { catalog, held, documents } = this.#host;
     if (call.bucketId === undefined) {
-      assert(this.#host.links.own === META, "Only the meta shard may route a forwarded call");
+      assert(this.#host.links.own === META_SHARD, "Only the meta shard may route a forwarded call");
       return documents[call.name as "find"](context, call.request);
     }
     if (!catalog.isCurrent) throw bucketAway(call.request.bucket);

@@ -18,8 +18,8 @@ import { isCronosError } from "../../base/errors.ts";
 import { keyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { notRunError } from "../../base/outcome.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { DurableState } from "../../engine/sessions/call-context.ts";
 import { documentsPrefix, rangeOf } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -60,7 +60,7 @@ interface Calls {
 
 export class PartSnapshots {
   readonly #host: DocumentsHost;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   readonly #unused = new Map<string, Unused>();
 
   constructor(host: DocumentsHost) {
@@ -127,7 +127,7 @@ export class PartSnapshots {
 
   #pin(bucketId: number): Claim {
     const { held, links } = this.#host;
-    assert(links.own !== META, "A pin must be on a shard that prepares");
+    assert(links.own !== META_SHARD, "A pin must be on a shard that prepares");
     const ranges = [rangeOf(arrivalName(bucketId, ""))];
     return held.claim(new RowFootprint({ reads: { keys: [], ranges } }));
   }

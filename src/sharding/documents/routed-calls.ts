@@ -1,5 +1,5 @@
 /** Implements the document calls by routing each to the shards that have its bucket. */
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { compileAggregate } from "../../engine/documents/aggregate-documents.ts";
 import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
@@ -71,7 +71,7 @@ export function routedCalls(
     changeIndex: (context, request) => {
       const checked = routes.retrying(context, request.bucket, () => {
         const target = request.isUnique === true ? routes.find(context, request.bucket) : undefined;
-        if (target === undefined || isOnlyOn(target.bucket, META)) return undefined;
+        if (target === undefined || isOnlyOn(target.bucket, META_SHARD)) return undefined;
         return allEnded(reads.scatter(target, "changeIndex", { ...request, isDryRun: true }));
       });
       return afterwards(checked, () => routes.host.calls.changeIndex(context, request));

@@ -5,7 +5,7 @@ import { preparedKind, rowsOf } from "../../engine/layout/rows.ts";
 import { findDuplicateIds } from "../../models/documents/duplicate-ids.ts";
 import type { DuplicateId } from "../../models/documents/duplicate-ids.ts";
 import { documentsHead } from "../../models/documents/rows.ts";
-import { Area } from "../../shard/turns.ts";
+import { KeyRangeSet } from "../../shard/turns.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { preparedHead } from "../transactions/prepared-writes.ts";
 
@@ -18,15 +18,15 @@ const LISTED_MAX = 1_000;
  * the old shard finishes it.
  */
 export function findSettledDuplicates(viewOf: (shard: number) => ReadView): DuplicateId[] {
-  const prepared = new Map<number, Area[]>();
-  const preparedOn = (shard: number): Area[] => {
+  const prepared = new Map<number, KeyRangeSet[]>();
+  const preparedOn = (shard: number): KeyRangeSet[] => {
     return getOrCreate(prepared, shard, () => {
       const rows = rowsOf(viewOf(shard), preparedKind);
-      return Array.from(rows, ([, row]) => new Area(preparedHead(row).held?.writes));
+      return Array.from(rows, ([, row]) => new KeyRangeSet(preparedHead(row).held?.writes));
     });
   };
   return findDuplicateIds(viewOf).filter(({ bucket, idKey, shards }) => {
-    const row = new Area({ keys: [documentsHead(bucket.id) + idKey], ranges: [] });
+    const row = new KeyRangeSet({ keys: [documentsHead(bucket.id) + idKey], ranges: [] });
     return !shards.some((shard) => preparedOn(shard).some((writes) => writes.overlaps(row)));
   });
 }

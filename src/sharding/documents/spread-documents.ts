@@ -5,8 +5,8 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type {
   AtomicWork,
   BatchWork,
@@ -73,7 +73,7 @@ export class SpreadDocuments implements DocumentRouter {
   readonly #firstWatch: FirstWatch;
   readonly #builds: PartBuilds;
   readonly #loads: BucketLoads;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
 
   constructor(given: Omit<DocumentsHost, "parts" | "calls"> & PlacerParts) {
     const own = { ...given, ...given.documents.shardParts, traffic: new BucketTraffic() };
@@ -96,7 +96,7 @@ export class SpreadDocuments implements DocumentRouter {
     });
     const copies = new BucketCopies(host, this.#outbox).service;
     documents.routeThrough(this);
-    if (links.own !== META) return;
+    if (links.own !== META_SHARD) return;
     this.placer = new BucketPlacer({ ...host, copies });
     parts.changes.isSpread = (scope) => this.#isSpread(scope);
     host.loadBalancer.register(this.#loads);
@@ -133,7 +133,7 @@ export class SpreadDocuments implements DocumentRouter {
 
   /**
    * Returns a function that sends an operation's definitions or change events to other shards. See
-   * Spread.copying().
+   * CrossShardHooks.copying().
    */
   copying(operation: Operation): (() => Promise<void>) | undefined {
     return (this.placer === undefined ? this.#outbox : this.#host.catalog).copying(operation);
@@ -143,7 +143,8 @@ export class SpreadDocuments implements DocumentRouter {
     return this.#routes.retrying(context, name, () => {
       const { bucket = {} } = this.#routes.find(context, name) ?? {};
       const { links, held } = this.#host;
-      const isFree = links.own === META || (context.transaction === undefined && held.isEmpty);
+      const isFree =
+        links.own === META_SHARD || (context.transaction === undefined && held.isEmpty);
       const isHere = isFree && isOnlyOn(bucket, links.own);
       if (isHere) return context.atomically(() => atOnce(work(context)));
       if (context.transaction === undefined) return transact(this.#host, context, work);
@@ -186,7 +187,7 @@ export class SpreadDocuments implements DocumentRouter {
   newLayout(): Layout | undefined {
     const shard = this.#host.loadBalancer.leastLoadedShard();
     this.#loads.created(shard);
-    return shard === META ? undefined : { shards: [shard] };
+    return shard === META_SHARD ? undefined : { shards: [shard] };
   }
 
   divide(bucket: Bucket, key: BsonDocument): Promise<void> {

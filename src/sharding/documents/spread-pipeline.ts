@@ -10,8 +10,8 @@ import { pushTo } from "../../base/maps.ts";
 import { readDocument } from "../../bson/read.ts";
 import { documentOf } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
-import { lostAnswer } from "../../cluster/link.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { lostResponseError } from "../../cluster/link.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { compileAggregate } from "../../engine/documents/aggregate-documents.ts";
 import type { CompiledAggregate } from "../../engine/documents/aggregate-documents.ts";
 import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
@@ -93,7 +93,7 @@ export function routePipeline(
     if (target !== undefined && named.length === 0 && !viewOf(target.bucket.settings)) {
       const [shard, other] = placementOf(target.bucket).shards;
       if (other === undefined) return routes.on(target, must(shard), call);
-    } else if (links.own !== META) return routes.onMeta(context, call);
+    } else if (links.own !== META_SHARD) return routes.onMeta(context, call);
     else if (!catalog.hasRemoteBuckets || !usesOtherShards(routes.host, context, request)) {
       const written = named.find(({ isWritten }) => isWritten);
       const result = calls.aggregate(context, request);
@@ -233,7 +233,7 @@ class SpreadPipeline implements PipelineSources {
       return results;
     } catch (error) {
       // Some documents may have been merged, so the router must not retry the pipeline.
-      throw isBucketAway(error) ? lostAnswer() : error;
+      throw isBucketAway(error) ? lostResponseError() : error;
     } finally {
       results.close();
     }

@@ -16,8 +16,8 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { outcomeOf } from "../../base/outcome.ts";
 import { findElement } from "../../bson/read.ts";
-import { shardDown } from "../../cluster/links.ts";
-import type { Service } from "../../cluster/links.ts";
+import { shardDownError } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { Locked } from "../../engine/documents/document-locks.ts";
 import type { MaybePromise, NewIds } from "../../engine/documents/documents-api.ts";
@@ -25,8 +25,8 @@ import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { duplicateId, idName, rowOf } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { placementOf } from "../../models/documents/placement.ts";
-import { isBug } from "../../shard/operation.ts";
-import { RowsLocked } from "../../shard/spread.ts";
+import { isInternalError } from "../../shard/operation.ts";
+import { RowsLockedError } from "../../shard/spread.ts";
 import { processGone, voided } from "../links/own-shard.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import { footprintOf } from "./id-lookups.ts";
@@ -64,7 +64,7 @@ export interface Inserting {
 interface Parts {
   readonly host: DocumentsHost;
   readonly lookups: IdLookups;
-  readonly service: Service<Calls>;
+  readonly service: LinkService<Calls>;
 }
 
 export class UniqueIds {
@@ -130,7 +130,7 @@ class IdCheck implements NewIds {
     // An atomic context here is always a trial run. It cannot wait for a lookup, and is undone
     // anyway.
     if (state === "undecided" && !context.isAtomic) {
-      throw new Locked(new RowsLocked((run) => this.#decide().then(run)));
+      throw new Locked(new RowsLockedError((run) => this.#decide().then(run)));
     }
   }
 
@@ -188,7 +188,7 @@ class IdCheck implements NewIds {
         if (outcomeOf(error) !== "unknown") throw error;
       }
     }
-    throw shardDown(shard);
+    throw shardDownError(shard);
   }
 
   async #findInTransaction(shard: number, lookup: TransactionLookup): Promise<readonly Key[]> {
@@ -209,7 +209,7 @@ class IdCheck implements NewIds {
       }
       return taken;
     } catch (thrown) {
-      if (isBug(thrown) || !isCronosError(thrown)) throw thrown;
+      if (isInternalError(thrown) || !isCronosError(thrown)) throw thrown;
       // Abort, because the lost reply may have carried change events that the transaction must
       // report.
       const error = thrown.code === "UNAVAILABLE" ? voided(processGone) : thrown;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
-import { lostAnswer } from "../../cluster/link.ts";
+import { lostResponseError } from "../../cluster/link.ts";
 import { sleep } from "../../ports/sleep.ts";
 
 const deletes = numbered(12).map(({ k }) => ({ q: { k }, limit: 1 }));
@@ -26,7 +26,7 @@ test("a batch fails if one of its shards stops before the sync", async (t) => {
   const answer = db.send({ delete: "b", deletes }, 2);
   await db.all.until(sleep(db.all.time, 100), 1);
   await db.all.restart(1);
-  assert.equal((await db.all.until(answer))["errmsg"], lostAnswer().message);
+  assert.equal((await db.all.until(answer))["errmsg"], lostResponseError().message);
 });
 
 test("an unacknowledged write does not wait for the disk", async (t) => {

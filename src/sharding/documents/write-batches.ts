@@ -5,9 +5,9 @@
  */
 import { must } from "../../base/assert.ts";
 import { getOrCreate } from "../../base/maps.ts";
-import { lostAnswer } from "../../cluster/link.ts";
-import { byProcess } from "../../cluster/links.ts";
-import type { Service } from "../../cluster/links.ts";
+import { lostResponseError } from "../../cluster/link.ts";
+import { createPerShard } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import type { BatchWork } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
@@ -36,12 +36,12 @@ export interface Batch {
 
 export class WriteBatches {
   readonly #host: BatchesHost;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   readonly #open = new Map<object, Batch>();
   /** The pending syncs of unacknowledged batches, by session. */
   readonly #unsynced = new Map<object, Promise<void>>();
   /** The contexts of the batches that run on this shard, by calling process and batch id. */
-  readonly #served = byProcess(() => new Map<number, CallContext>());
+  readonly #served = createPerShard(() => new Map<number, CallContext>());
   #lastId = 0;
 
   constructor(host: BatchesHost) {
@@ -111,7 +111,7 @@ export class WriteBatches {
    */
   use(batch: Batch, shard: number): void {
     const link = this.#host.links.to(shard);
-    if (link !== (batch.links.get(shard) ?? link)) throw lostAnswer();
+    if (link !== (batch.links.get(shard) ?? link)) throw lostResponseError();
     if (link !== undefined) batch.links.set(shard, link);
   }
 

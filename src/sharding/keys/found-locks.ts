@@ -7,7 +7,7 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { bucketMoved, locksNeeded, topicsBusy } from "../links/own-shard.ts";
 import { readName } from "../transactions/key-rows.ts";
 import type { KeyPlan, TopicNeeds } from "./several-keys.ts";
@@ -40,7 +40,7 @@ export class FoundLocks {
     const isStarving = this.#tries > NARROW_TRIES;
     for (const [name, key] of this.keys) plan.addKeys(readName(name).namespaceId, [key]);
     for (const id of this.maps) plan.addEntries(id, "all");
-    if (this.usesMeta) plan.addShard(META);
+    if (this.usesMeta) plan.addShard(META_SHARD);
     if (this.usesBuckets) plan.addBuckets();
     if (this.topics !== undefined) plan.addTopics(this.topics);
     if (isStarving && this.usesMeta) plan.holdMeta();

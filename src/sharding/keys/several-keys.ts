@@ -1,12 +1,12 @@
 /** Runs operations on keys that may be on several shards, through a coordinator. */
 import type { Key } from "../../base/key.ts";
 import { getOrCreate, pushTo } from "../../base/maps.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { Keyspace, shortened } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
 import { databaseId } from "../../models/namespaces/databases.ts";
-import type { StoredArea } from "../../shard/turns.ts";
+import type { StoredKeyRangeSet } from "../../shard/turns.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { KeysUse } from "../transactions/coordinator.ts";
 import type { LockRequest } from "../transactions/key-locks.ts";
@@ -19,7 +19,7 @@ import type { Placement } from "../../engine/layout/placement.ts";
 /** The conditions that a transaction which changes events waits for before it is retried. */
 export interface TopicNeeds {
   /** The topic locks to claim, by shard. See BeginRequest.names. */
-  readonly names: Map<number, StoredArea>;
+  readonly names: Map<number, StoredKeyRangeSet>;
   /** Resolves when the transaction's topics have stopped moving. */
   readonly ready: () => Promise<void>;
 }
@@ -92,7 +92,7 @@ export class KeyPlan {
    * documents.
    */
   holdMeta(): void {
-    this.addShard(META);
+    this.addShard(META_SHARD);
     this.#holdsMeta = true;
   }
 

@@ -13,8 +13,8 @@ import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
 import { wasNotRun } from "../../base/outcome.ts";
-import { byProcess } from "../../cluster/links.ts";
-import type { Service } from "../../cluster/links.ts";
+import { createPerShard } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
 import type { KeyWait, WaitRequest } from "../../engine/keys/key-waiters.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { headerType } from "../../models/keys/header.ts";
@@ -77,10 +77,10 @@ interface Wait extends WaitingCaller {
 
 export class SpreadWaits {
   readonly #host: CoordinatorHost;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /** The active waits by id, in order of arrival. */
   readonly #waits = new Map<number, Wait>();
-  readonly #watchers = byProcess(() => new Map<number, KeyWait<unknown>>());
+  readonly #watchers = createPerShard(() => new Map<number, KeyWait<unknown>>());
   #lastId = 0;
 
   constructor(host: CoordinatorHost) {

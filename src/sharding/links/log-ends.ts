@@ -11,8 +11,8 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { keyU8 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { Doorman, Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkHandshake, LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
 import { within } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -54,13 +54,13 @@ interface Calls {
   ended(end: LogEnd): void;
 }
 
-export class LogEnds implements Doorman {
+export class LogEnds implements LinkHandshake {
   /** Rejects when this shard or a peer turns out to be an older copy. It never resolves. */
   readonly failed: Promise<never>;
   /** The error that is set if this shard itself is the older copy. */
   refusal: CronosError | undefined;
   readonly #own: OwnShard;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   readonly #warned = new Set<string>();
   /** The last synced log index, which is what this process reports to the other shards. */
   #index = 0;
@@ -153,8 +153,8 @@ export class LogEnds implements Doorman {
 
   get #identity(): Identity | undefined {
     const { links, shard } = this.#own;
-    if (links.own !== META) return readIdentity(shard.tip);
-    return { database: must(databaseId(shard.tip)), shard: META };
+    if (links.own !== META_SHARD) return readIdentity(shard.tip);
+    return { database: must(databaseId(shard.tip)), shard: META_SHARD };
   }
 
   #endFor(other: number): LogEnd | undefined {
@@ -209,7 +209,7 @@ function olderCopy([shard, end]: OfShard, [other, heard]: OfShard): CronosError 
     end.since === heard.since
       ? `its log ends at record ${end.index}, but shard ${other} has seen record ${heard.index}`
       : `shard ${other} has seen a copy that was created or repaired later`;
-  const place = shard === META ? "the data directory" : `shards/${shard}`;
+  const place = shard === META_SHARD ? "the data directory" : `shards/${shard}`;
   const way =
     `Put the newest copy back, or restore a backup; \`cronosdb repair --yes\` on ${place} ` +
     "accepts the loss";

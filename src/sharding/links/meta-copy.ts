@@ -11,8 +11,8 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { notRunError } from "../../base/outcome.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";
 import { removeAllKeys } from "../../models/keys/generic.ts";
 import { countPrefix, Keyspace } from "../../models/keys/rows.ts";
@@ -88,7 +88,7 @@ export class MetaCopy {
   behind: CronosError | undefined;
   readonly #own: OwnShard;
   readonly #parts: MetaParts;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /** The rows that the meta shard has sent to the other shards. */
   readonly #rows = new Map<Key, Uint8Array>();
   #settle: (error?: unknown) => void = () => {};
@@ -109,9 +109,9 @@ export class MetaCopy {
     });
     // An ordered map may have moved here after its namespace was purged.
     own.routes.onChange(() => void (own.routes.map.isMoving || this.#purgeMapsSoon()));
-    if (links.own === META) this.#lead();
+    if (links.own === META_SHARD) this.#lead();
     else {
-      users.denials.onEntry((entry) => this.#service.tell(META, "denied", entry));
+      users.denials.onEntry((entry) => this.#service.tell(META_SHARD, "denied", entry));
       // A rebuild means that writes were rolled back, possibly including copied rows.
       shard.attach({ rebuild: () => this.#fallBehind(shard.cause) });
     }
@@ -119,10 +119,10 @@ export class MetaCopy {
 
   /**
    * Returns a function that sends the operation's changes to copied rows, if it has any. See
-   * Spread.copying().
+   * CrossShardHooks.copying().
    */
   copying(operation: Operation): (() => Promise<void>) | undefined {
-    if (this.#own.links.own !== META) return undefined;
+    if (this.#own.links.own !== META_SHARD) return undefined;
     let keys: Set<Key> | undefined;
     const note = (key: Key): void => void (isCopied(key) && (keys ??= new Set()).add(key));
     const deleteRange = (start: Key, end: Key | undefined): void => {
@@ -231,7 +231,7 @@ export class MetaCopy {
     const text = `Shard ${links.own} cannot store the newest users and namespaces${reason}`;
     const isNew = this.behind === undefined;
     this.behind = notRunError(text);
-    if (isNew) clock.after(1_000, () => links.drop(META));
+    if (isNew) clock.after(1_000, () => links.drop(META_SHARD));
   }
 
   #purgeMapsSoon(): void {

@@ -10,8 +10,8 @@ import { keySlot } from "../../base/crc16.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate, pushTo } from "../../base/maps.ts";
-import { byProcess } from "../../cluster/links.ts";
-import type { Service } from "../../cluster/links.ts";
+import { createPerShard } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
 import { baseId } from "../../models/namespaces/databases.ts";
 import { within } from "../../ports/sleep.ts";
 import type { OwnShard } from "./own-shard.ts";
@@ -36,15 +36,15 @@ export interface HeldKeys {
 
 export class NotificationHolds {
   readonly #own: OwnShard;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /** For each held key, a promise that resolves when all holds placed on it so far have ended. */
   readonly #held = new Map<string, Promise<unknown>>();
-  readonly #releases = byProcess(() => new Map<number, () => void>());
+  readonly #releases = createPerShard(() => new Map<number, () => void>());
   /**
    * The held keys that have not been sent to each shard yet, grouped by the promise that releases
    * them.
    */
-  readonly #unsent = byProcess(() => new Map<Promise<void>, string[]>());
+  readonly #unsent = createPerShard(() => new Map<Promise<void>, string[]>());
   /**
    * The links that have rejected a call, because they are closed or their peer runs release 0.2.0.
    */

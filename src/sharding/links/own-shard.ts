@@ -8,7 +8,7 @@ import type { Links } from "../../cluster/links.ts";
 import type { Log } from "../../log/log.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { RowsLocked } from "../../shard/spread.ts";
+import { RowsLockedError } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { KeysShared } from "../../engine/keys/keys-shared.ts";
 import type { NamespacesService } from "../../engine/keys/namespaces-service.ts";
@@ -65,7 +65,7 @@ export async function executeWithoutQuotas<T>(
     return result;
   };
   return run().catch((error: unknown) => {
-    return error instanceof RowsLocked ? error.rerun(run) : Promise.reject(error);
+    return error instanceof RowsLockedError ? error.rerun(run) : Promise.reject(error);
   });
 }
 

@@ -3,8 +3,8 @@
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { readSlice } from "../../engine/admin/read-all-rows.ts";
 import type { OwnShard } from "./own-shard.ts";
 import { storedShards } from "../../engine/layout/rows.ts";
@@ -15,7 +15,7 @@ interface Calls {
 
 export class ReadBack {
   readonly #own: OwnShard;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
 
   constructor(own: OwnShard) {
     this.#own = own;
@@ -30,7 +30,7 @@ export class ReadBack {
    */
   async others(goesOn: () => boolean): Promise<boolean> {
     const { links, shard: meta } = this.#own;
-    for (let shard = META + 1; shard < storedShards(meta.tip); shard++) {
+    for (let shard = META_SHARD + 1; shard < storedShards(meta.tip); shard++) {
       for (let from: Key | undefined = ""; from !== undefined;) {
         if (!goesOn()) return false;
         await links.whenUp(shard);

@@ -2,8 +2,8 @@
  * Polls the other shards, so that the meta shard can report without waiting whether they accept
  * writes.
  */
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { OwnShard } from "./own-shard.ts";
 
@@ -16,7 +16,7 @@ interface Calls {
 
 export class ShardHealth {
   readonly #own: OwnShard;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /** The last reply of each shard. `#askedAt` has the start time of each unanswered poll. */
   readonly #answers = new Map<number, string | undefined>();
   readonly #askedAt = new Map<number, number>();
@@ -27,13 +27,13 @@ export class ShardHealth {
     this.#service = own.links.offer<Calls>("health", {
       notWritable: () => own.shard.cause?.message,
     });
-    if (own.links.own === META) this.#look();
+    if (own.links.own === META_SHARD) this.#look();
   }
 
   /** A description of the first unhealthy shard, if there is one. */
   get problem(): string | undefined {
     const { routes, links, clock } = this.#own;
-    for (const shard of routes.map.shards.filter((each) => each !== META)) {
+    for (const shard of routes.map.shards.filter((each) => each !== META_SHARD)) {
       if (links.to(shard) === undefined) return `Shard ${shard} is not running`;
       const silentMs = clock.monotonic() - (this.#askedAt.get(shard) ?? Infinity);
       if (silentMs > SILENT_MS_MAX) return `Shard ${shard} does not answer`;

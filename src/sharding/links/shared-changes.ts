@@ -2,7 +2,7 @@
  * Implements CLIENT TRACKING across processes, by sending every key change to the processes that
  * have tracking clients.
  */
-import type { Links, Service } from "../../cluster/links.ts";
+import type { Links, LinkService } from "../../cluster/links.ts";
 import type { ChangedKey, KeyTracking, OtherTrackers } from "../../engine/keys/key-tracking.ts";
 import type { Branches } from "../transactions/branches.ts";
 
@@ -20,7 +20,7 @@ export class SharedChanges implements OtherTrackers {
   readonly #links: Links;
   readonly #tracking: KeyTracking;
   readonly #branches: Branches;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   readonly #tracked = new Set<number>();
 
   constructor(links: Links, tracking: KeyTracking, branches: Branches) {

@@ -3,8 +3,8 @@
  * subscription. So it counts and lists remote subscriptions like local ones, and sends a message
  * only to processes that have subscribers.
  */
-import type { Links, Service } from "../../cluster/links.ts";
-import { byProcess } from "../../cluster/links.ts";
+import type { Links, LinkService } from "../../cluster/links.ts";
+import { createPerShard } from "../../cluster/links.ts";
 import type {
   PubSub,
   PubSubMessage,
@@ -27,13 +27,13 @@ interface StandIns {
 
 export class SharedChannels {
   readonly #pubsub: PubSub;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /** The proxy subscribers, by process and then by kind and name. */
   readonly #standIns: Map<string, StandIns>[];
 
   constructor(links: Links, pubsub: PubSub) {
     this.#pubsub = pubsub;
-    this.#standIns = byProcess(() => new Map());
+    this.#standIns = createPerShard(() => new Map());
     this.#service = links.offer<Calls>("channels", {
       subscribed: (...[from, kind, name, change]) => this.#count(from, { kind, name }, change),
       message: (_from, message) => {

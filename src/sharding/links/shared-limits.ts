@@ -4,8 +4,8 @@
  * rate limit compensates afterwards.
  */
 import { isDeepStrictEqual } from "node:util";
-import type { Service } from "../../cluster/links.ts";
-import { byProcess } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { createPerShard } from "../../cluster/links.ts";
 import type { LimitName } from "../../engine/limits/limit-names.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import type { Rate } from "../../engine/limits/rate.ts";
@@ -31,7 +31,7 @@ interface Calls {
 export class SharedLimits {
   readonly #own: OwnShard;
   readonly #limits: Limits;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /**
    * These three maps hold the usage that was already reported to, or received from, the other
    * processes.
@@ -47,7 +47,7 @@ export class SharedLimits {
     this.#own = own;
     this.#limits = limits;
     const { links } = own;
-    this.#held = byProcess(() => new Map());
+    this.#held = createPerShard(() => new Map());
     this.#service = links.offer<Calls>("limits", { used: (from, uses) => this.#hear(from, uses) });
     links.onUp(() => void (this.#told = new WeakMap()));
     links.onDown((other) => {

@@ -12,7 +12,7 @@ import type { CronosError } from "../../base/errors.ts";
 import { keyU8 } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { notRunError } from "../../base/outcome.ts";
-import type { Service } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
 import { mapOfRow, mapOperations, ZSpace } from "../../models/zmap/rows.ts";
@@ -38,7 +38,7 @@ interface Calls {
 
 export class MapMover {
   readonly #own: OwnShard;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /**
    * Transfers the rows. With each piece, the source sends a stamp that is later than all its
    * writes.

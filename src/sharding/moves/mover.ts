@@ -11,7 +11,7 @@ import { assert } from "../../base/assert.ts";
 import { keySlot } from "../../base/crc16.ts";
 import { keyAfterPrefix, keyToBytes, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { Service } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
 import { headerKey } from "../../models/keys/header.ts";
 import { copyOf, fieldRows, replaceKey } from "../../models/keys/key-copies.ts";
 import type { FieldRow, KeyCopy } from "../../models/keys/key-copies.ts";
@@ -44,7 +44,7 @@ interface Calls {
 
 export class Mover {
   readonly #host: CoordinatorHost;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
 
   constructor(host: CoordinatorHost, arriving: ArrivingFields) {
     this.#host = host;

@@ -10,7 +10,7 @@
  * Progress is only in memory: after a restart, a lost link or any error the copy begins again.
  */
 import type { CronosError } from "../../base/errors.ts";
-import type { Service } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas } from "../links/own-shard.ts";
 import type { OwnShard } from "../links/own-shard.ts";
@@ -72,7 +72,7 @@ type Parts = Pick<OwnShard, "shard" | "links">;
 export class RowMover<What, State> {
   readonly #shard: Parts["shard"];
   readonly #model: MovingModel<What, State>;
-  readonly #service: Service<Calls<What, State>>;
+  readonly #service: LinkService<Calls<What, State>>;
   /** The copies that this shard is sending, by target shard. */
   readonly #outgoing = new Map<number, Outgoing<What>>();
   /** The copies that this shard is receiving, by source shard. */

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { StoppedNode } from "../../../test/support/stopped-shards.ts";
 import { must } from "../../base/assert.ts";
 import { logIndex } from "../../base/ids.ts";
-import { copyPlaceFile } from "../../cluster/copy-place-file.ts";
-import { copyBegins } from "../../cluster/copy-rows.ts";
-import { firstShards, SlotMap } from "../../cluster/slot-map.ts";
+import { copyProgressFile } from "../../cluster/copy-place-file.ts";
+import { initialCopyProgress } from "../../cluster/copy-rows.ts";
+import { shardNumbers, SlotMap } from "../../cluster/slot-map.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";
 import { mapKey } from "../../engine/layout/rows.ts";
 
@@ -46,7 +46,7 @@ test("alignShards() leaves the recorded cut if it cannot begin", async () => {
   await assert.rejects(node.align({ connect: other }), /does not belong to/);
   await node.until(must(node.logs[1]).trim(logIndex(4)));
   await assert.rejects(node.align(), /does not reach back to what is in data\/shards\/1/);
-  await copyPlaceFile(node.disk, "data/shards/1").write(copyBegins);
+  await copyProgressFile(node.disk, "data/shards/1").write(initialCopyProgress);
   await assert.rejects(node.align(), /still copying rows/);
   assert.deepEqual(
     [node.applied, (await node.file(0).read())?.cut],
@@ -60,7 +60,7 @@ test("alignShards() leaves the recorded cut if it cannot begin", async () => {
 test("alignShards() records no cut that needs a shard which the directory lacks", async () => {
   const node = await StoppedNode.make();
   await node.write(0, 1);
-  const map = new SlotMap().evenlyOver(firstShards(3));
+  const map = new SlotMap().evenlyOver(shardNumbers(3));
   await node.store(0).write([{ kind: "put", key: mapKey, value: jsonValue(map) }], logIndex(1));
   await assert.rejects(node.align(), /has no copy of shard 2/);
   assert.equal((await node.file(0).read())?.cut, undefined);

@@ -9,10 +9,10 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import { copyPlaceFile } from "../../cluster/copy-place-file.ts";
+import { copyProgressFile } from "../../cluster/copy-place-file.ts";
 import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
-import type { StoppedAt } from "../../cluster/node-file.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { ShutdownPosition } from "../../cluster/node-file.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { causalCut } from "../../engine/backup/causal-cut.ts";
 import { GrowingStream } from "../../engine/backup/growing-stream.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
@@ -49,10 +49,10 @@ type Connected = StoppedShard & OwnConnection;
 export async function alignShards(
   shards: readonly StoppedShard[],
   parts: AlignParts,
-): Promise<StoppedAt[]> {
+): Promise<ShutdownPosition[]> {
   const { disk, clock, connect } = parts;
   for (const { path } of shards) {
-    if ((await copyPlaceFile(disk, path).read()) !== undefined) throw notWhole(path);
+    if ((await copyProgressFile(disk, path).read()) !== undefined) throw notWhole(path);
   }
   const inTime = deadline(parts);
   const connecting = shards.map(async (each, shard) => ({ ...(await connect(shard)), ...each }));
@@ -88,9 +88,9 @@ async function reachCut(
   shards: readonly Connected[],
   cut: readonly number[],
   parts: AlignParts & { readonly inTime: InTime },
-): Promise<StoppedAt[]> {
+): Promise<ShutdownPosition[]> {
   const { disk } = parts;
-  const meta = must(shards[META]);
+  const meta = must(shards[META_SHARD]);
   // Erase the old cut first. An interrupted flush leaves a store that reports its old position but
   // has newer run files.
   await nodeFile(disk, meta.path).write({ log: meta.logMadeAt });
@@ -103,7 +103,11 @@ async function reachCut(
   // written.
   const all = await allEnded(reaching);
   if (storedShards(meta.base) > shards.length) throw lacksShard(meta.path, shards.length);
-  await nodeFile(disk, meta.path).write({ log: meta.logMadeAt, stopped: must(all[META]), cut });
+  await nodeFile(disk, meta.path).write({
+    log: meta.logMadeAt,
+    stopped: must(all[META_SHARD]),
+    cut,
+  });
   return all;
 }
 

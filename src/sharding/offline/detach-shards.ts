@@ -7,8 +7,8 @@
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { nodeFile } from "../../cluster/node-file.ts";
-import type { StoppedAt } from "../../cluster/node-file.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { ShutdownPosition } from "../../cluster/node-file.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { beginOwnLog } from "../../engine/open/leave-cluster.ts";
 import type { DetachOptions } from "../../engine/open/leave-cluster.ts";
 import { alignShards } from "./align-shards.ts";
@@ -50,9 +50,11 @@ export async function detachShards(dataDir: string, options: DetachShardsOptions
  * Returns each shard's recorded log position, or undefined if a shard is not at the recorded cut.
  * Standalone shards need no position.
  */
-function recordedEnds(shards: readonly StoppedShard[]): (StoppedAt | undefined)[] | undefined {
+function recordedEnds(
+  shards: readonly StoppedShard[],
+): (ShutdownPosition | undefined)[] | undefined {
   if (shards.every(({ isAlone }) => isAlone)) return [];
-  const cut = shards[META]?.state?.cut ?? [];
+  const cut = shards[META_SHARD]?.state?.cut ?? [];
   const isAtCut = ({ base, state, isAlone }: StoppedShard, shard: number): boolean =>
     base.appliedIndex === cut[shard] && (isAlone || state?.stopped?.position.index === cut[shard]);
   if (cut.length !== shards.length || !shards.every(isAtCut)) return undefined;

@@ -1,7 +1,7 @@
 /** Locks the directories of all shards of a stopped node, and opens their stores. */
 import { nodeFile } from "../../cluster/node-file.ts";
 import type { NodeState } from "../../cluster/node-file.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import { inDirectory } from "../../engine/common/data-directory.ts";
@@ -33,7 +33,7 @@ export async function withStoppedShards(
   const closers: (() => Promise<void>)[] = [];
   try {
     const shards: StoppedShard[] = [];
-    for (const shard of [META, ...(await furtherShards(disk, dataDir))]) {
+    for (const shard of [META_SHARD, ...(await furtherShards(disk, dataDir))]) {
       if (shard !== shards.length) throw lacksShard(dataDir, shards.length);
       const path = shardDirectory(dataDir, shard);
       closers.push(await inDirectory(path, disk.lockDirectory(path, warn)));

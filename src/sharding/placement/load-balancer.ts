@@ -4,7 +4,7 @@
  * are, and moves them.
  */
 import type { Links } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { LOAD_GAP_MIN, loadsOf, nextMove } from "./next-move.ts";
 import type { Unit } from "./next-move.ts";
@@ -61,7 +61,7 @@ export class LoadBalancer {
 
   /** Returns the shard on which a new topic or bucket should be created. */
   leastLoadedShard(): number {
-    return this.isOff ? META : this.leastLoadedOf(this.#targets);
+    return this.isOff ? META_SHARD : this.leastLoadedOf(this.#targets);
   }
 
   /** Returns the shard with the fewest units among the shards whose load is close to the lowest. */
@@ -72,7 +72,7 @@ export class LoadBalancer {
     const counts = idle.map((shard) => {
       return this.#kinds.reduce((sum, kind) => sum + kind.countOn(shard), 0);
     });
-    return idle[counts.indexOf(Math.min(...counts))] ?? META;
+    return idle[counts.indexOf(Math.min(...counts))] ?? META_SHARD;
   }
 
   close(): void {

@@ -3,7 +3,7 @@
  * reply only costs a forwarded call.
  */
 import { orUndefined } from "../../base/or-undefined.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Documents } from "../../engine/documents/documents.ts";
 import { NO_OWNER } from "../../engine/parts/shard-locations.ts";
 import type {
@@ -28,7 +28,7 @@ export function shardLocator(parts: LocatorParts): ShardLocator {
   const processes = new Map([[links.own, self]]);
   const service = links.offer<{ process(): ShardProcess }>("locator", { process: () => self });
   const ask = async (shard: number): Promise<void> => {
-    if (links.own === META) processes.set(shard, await service.call(shard, "process"));
+    if (links.own === META_SHARD) processes.set(shard, await service.call(shard, "process"));
   };
   // A process of the previous release lacks this call, so clients do not connect to it directly.
   links.onUp((shard) => void ask(shard).catch(() => {}));
@@ -52,7 +52,7 @@ function ownerOf(parts: LocatorParts, [kind, namespace, name]: Located): number 
   if (kind === "map") return routes.map.ownerOfMap(id);
   if (kind === "bucket") {
     const { catalog } = parts.documents.shardParts.parts.buckets;
-    const [first = META, other] = placementOf(catalog.find(shard.tip, id, name) ?? {}).shards;
+    const [first = META_SHARD, other] = placementOf(catalog.find(shard.tip, id, name) ?? {}).shards;
     return other === undefined ? first : NO_OWNER;
   }
   const topic = topics.places.find(id, name);

@@ -4,14 +4,14 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { SLOTS } from "../../base/crc16.ts";
-import type { Assignment, ReplicaCount } from "../../cluster/assignment.ts";
-import { firstShards, META, SHARDS_MAX, SlotMap } from "../../cluster/slot-map.ts";
-import type { StoredMap } from "../../cluster/slot-map.ts";
+import type { ReplicaAssignment, ReplicaCount } from "../../cluster/assignment.ts";
+import { shardNumbers, META_SHARD, SHARDS_MAX, SlotMap } from "../../cluster/slot-map.ts";
+import type { StoredSlotMap } from "../../cluster/slot-map.ts";
 import { readJson } from "../../models/events/topics/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { mapIn, mapKey, planKey, storedShards } from "../../engine/layout/rows.ts";
 
-export interface Plan extends Assignment {
+export interface Plan extends ReplicaAssignment {
   /** The intended owner of each slot. This map never has slots in transit. */
   readonly map: SlotMap;
   /**
@@ -25,7 +25,7 @@ export interface Plan extends Assignment {
   readonly pinned: readonly (readonly [shard: number, node: string])[];
 }
 
-type StoredPlan = Omit<Plan, "map"> & { readonly map: StoredMap };
+type StoredPlan = Omit<Plan, "map"> & { readonly map: StoredSlotMap };
 
 /** Returns the stored plan, or a plan that keeps the current slot map if none is stored. */
 export function planIn(view: ReadView): Plan {
@@ -47,7 +47,7 @@ export function processesNeeded(view: ReadView): number {
  */
 export function spreadOver(plan: Plan, count: number): Plan {
   const isSo = plan.map.shards.length === count && plan.map.owners.length === count;
-  return isSo ? plan : { ...plan, map: plan.map.evenlyOver(firstShards(count)) };
+  return isSo ? plan : { ...plan, map: plan.map.evenlyOver(shardNumbers(count)) };
 }
 
 /**
@@ -67,7 +67,7 @@ export function withReplicas(plan: Plan, count: ReplicaCount): Plan {
 /** Returns a plan in which `count` more shards own slots. Drained shards are reused first. */
 export function addShards(plan: Plan, count: number): Plan {
   const { owners } = plan.map;
-  const free = firstShards(SHARDS_MAX).filter((shard) => !owners.includes(shard));
+  const free = shardNumbers(SHARDS_MAX).filter((shard) => !owners.includes(shard));
   if (count > free.length) {
     throw refused(`Cannot add ${count} shards to ${owners.length}: the maximum is ${SHARDS_MAX}`);
   }
@@ -95,7 +95,8 @@ export function moveSlots(plan: Plan, slots: readonly [number, number], shard: n
     throw refused(`Slots must be first-last, from 0 to ${SLOTS - 1}: got ${first}-${last}`);
   }
   const highest = Math.min(Math.max(plan.map.shards.length, plan.kept), SHARDS_MAX - 1);
-  if (shard > highest) throw refused(`Shard must be from ${META} to ${highest}: got ${shard}`);
+  if (shard > highest)
+    throw refused(`Shard must be from ${META_SHARD} to ${highest}: got ${shard}`);
   return { ...plan, map: plan.map.giving(slots, shard) };
 }
 

@@ -13,9 +13,9 @@
 import { isUtf8 } from "node:buffer";
 import { must } from "../../base/assert.ts";
 import { allApplied } from "../../base/outcome.ts";
-import type { Links, Service } from "../../cluster/links.ts";
-import { META, SlotMap } from "../../cluster/slot-map.ts";
-import type { StoredMap } from "../../cluster/slot-map.ts";
+import type { Links, LinkService } from "../../cluster/links.ts";
+import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
+import type { StoredSlotMap } from "../../cluster/slot-map.ts";
 import { paceOn, Pacer } from "../../influxql/select/plan/pacer.ts";
 import { BatchBuilder } from "../../models/series/lines/batch-builder.ts";
 import { KnownLines } from "../../models/series/lines/known-lines.ts";
@@ -47,7 +47,7 @@ interface Body extends Omit<LineSource, "report"> {
    * LineWriter.generation.
    */
   readonly generation: string;
-  readonly map: StoredMap;
+  readonly map: StoredSlotMap;
 }
 
 interface Calls {
@@ -68,7 +68,7 @@ export interface DirectParts {
   readonly links: Links;
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly points: Service<PointCalls>;
+  readonly points: LinkService<PointCalls>;
   readonly spread: SpreadPoints;
   readonly writer: LineWriter;
   readonly bypass: FeedBypass;
@@ -76,7 +76,7 @@ export interface DirectParts {
 
 export class DirectWrites {
   readonly #parts: DirectParts;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /**
    * The ids of the databases whose last locally parsed body had no new series and no unusual lines.
    */
@@ -169,7 +169,7 @@ export class DirectWrites {
     // The meta shard wins ties, because sending the body to another process costs a copy.
     return this.#parts.spread.map.shards.reduce((best, each) => {
       return loadOf(each) < loadOf(best) ? each : best;
-    }, META);
+    }, META_SHARD);
   }
 
   async #teach(source: LineSource): Promise<void> {
@@ -197,7 +197,7 @@ class BodyReader {
     this.#parts = parts;
     parts.links.onDown((shard) => {
       // A restarted meta shard reuses generation numbers, so the cache must be cleared.
-      if (shard === META) this.#known = undefined;
+      if (shard === META_SHARD) this.#known = undefined;
     });
   }
 
@@ -210,7 +210,7 @@ class BodyReader {
 
   async read(body: Body): Promise<ReturnType<Calls["read"]>> {
     const { clock, points, links } = this.#parts;
-    const link = links.to(META);
+    const link = links.to(META_SHARD);
     if (body.isForeign === true) return undefined;
     const lines = this.knownIn(body.generation);
     if (this.#map.version !== body.map.version) this.#map = new SlotMap(body.map);
@@ -226,7 +226,7 @@ class BodyReader {
     }
     // After a lost link, the meta shard no longer waits for this write, and may have dropped or
     // moved the series.
-    if (links.to(META) !== link) return undefined;
+    if (links.to(META_SHARD) !== link) return undefined;
     const stores = map.shards.map((shard) => {
       const own = parts.flatMap(([owner, batch]) => (owner === shard ? [batch] : []));
       return own.length === 0 ? undefined : points.call(shard, "store", own);

@@ -4,8 +4,8 @@
  * parsed there.
  */
 import { CronosError } from "../../base/errors.ts";
-import type { Links, Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { Links, LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { SeriesAccess, SeriesCaller } from "../../engine/operations/series-access.ts";
 import type { Users } from "../../engine/auth/users.ts";
 import type { SeriesWriteService, WriteLines } from "../../engine/series/results/write-service.ts";
@@ -54,7 +54,7 @@ const noLines = new Uint8Array(0);
 
 export class PassedWrites {
   readonly #parts: PassedParts;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   readonly #running = new Set<Promise<unknown>>();
 
   constructor(parts: PassedParts) {
@@ -80,7 +80,7 @@ export class PassedWrites {
   async write(request: WriteLines, { caller, client }: WriteSender): Promise<Written> {
     const { links } = this.#parts;
     const sender = { user: caller === "nobody" ? undefined : caller.account?.name, client };
-    await links.whenUp(META);
+    await links.whenUp(META_SHARD);
     const written = this.#write(sender, request);
     this.#running.add(written);
     return written.finally(() => this.#running.delete(written));
@@ -93,11 +93,11 @@ export class PassedWrites {
 
   async #write(sender: Sender, request: WriteLines): Promise<Written> {
     const offer = (id: number) => {
-      return this.#service.call(META, "offer", sender, { ...request, lines: noLines }, id);
+      return this.#service.call(META_SHARD, "offer", sender, { ...request, lines: noLines }, id);
     };
     const isLarge = request.lines.length >= DIRECT_BYTES_MIN;
     const written = isLarge ? await this.#parts.direct.holding(request.lines, offer) : undefined;
-    return written ?? this.#service.call(META, "write", sender, request);
+    return written ?? this.#service.call(META_SHARD, "write", sender, request);
   }
 
   #authorize({ user, client }: Sender, { database, lines }: WriteLines): SeriesCaller {

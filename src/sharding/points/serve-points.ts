@@ -4,8 +4,8 @@
 import { CronosError } from "../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { Links, Service } from "../../cluster/links.ts";
-import { META, SlotMap } from "../../cluster/slot-map.ts";
+import type { Links, LinkService } from "../../cluster/links.ts";
+import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
 import { InOrder } from "../../engine/common/in-order.ts";
 import { HeldPart } from "../../influxql/held-memory.ts";
 import type { HeldMemory } from "../../influxql/held-memory.ts";
@@ -50,7 +50,7 @@ interface OpenView {
   readonly abort: AbortController;
 }
 
-export function servePoints(parts: PointParts): Service<PointCalls> {
+export function servePoints(parts: PointParts): LinkService<PointCalls> {
   const { links, shard, models } = parts;
   const { own } = models;
   const views = new OpenViews(parts);
@@ -142,7 +142,7 @@ async function run(operation: (tx: Transaction) => void, { shard, models }: Poin
 }
 
 function write(tx: Transaction, batch: WriteBatch, { links, models }: PointParts): void {
-  if (links.own === META) noteBrought(tx);
+  if (links.own === META_SHARD) noteBrought(tx);
   models.own.write(tx, batch);
 }
 
@@ -190,7 +190,7 @@ class OpenViews {
   constructor(parts: PointParts) {
     this.#parts = parts;
     parts.links.onDown((shard) => {
-      if (shard === META) for (const view of this.#open.keys()) this.release(view);
+      if (shard === META_SHARD) for (const view of this.#open.keys()) this.release(view);
     });
   }
 

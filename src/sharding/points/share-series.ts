@@ -1,5 +1,5 @@
 /** Connects this process's time series services to those of the other shards. */
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { SeriesWriteService } from "../../engine/series/results/write-service.ts";
 import type { FeedBypass } from "../../engine/series/standing/feed-bypass.ts";
 import { DirectWrites } from "./direct-writes.ts";
@@ -19,7 +19,7 @@ export function shareSeries(parts: PointParts & SeriesParts): PassedWrites {
   const { spread } = models;
   const service = servePoints(parts);
   const direct = new DirectWrites({ ...parts, points: service, spread, writer: writes.writer });
-  if (links.own === META) {
+  if (links.own === META_SHARD) {
     spread.link({ links, service });
     writes.elsewhere = (source, writeHere) => direct.write(source, writeHere);
   }

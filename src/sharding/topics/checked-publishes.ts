@@ -8,8 +8,8 @@
  * A publish with a priority, or one that replaces by id, first waits for the topic to be
  * consolidated on one shard.
  */
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { isOlder } from "../../models/events/dedup/known-id.ts";
 import type { Origin } from "../../models/events/dedup/known-id.ts";
 import { eventError } from "../../models/events/messages/event-error.ts";
@@ -32,7 +32,7 @@ export interface CheckParts extends Pick<TopicParts, "model" | "shard" | "clock"
   readonly routes: TopicRoutes;
   readonly places: SharedPlaces;
   readonly calls: TopicCalls;
-  readonly topicParts: Service<PartCalls>;
+  readonly topicParts: LinkService<PartCalls>;
   readonly placer: Pick<TopicPlacer, "gather">;
 }
 
@@ -159,7 +159,7 @@ export class CheckedPublishes {
     const homes = topic?.homes;
     const { items } = job;
     if (topic === undefined || homes === undefined) return undefined;
-    const homeOf = ({ placement }: Item): number => homes[placement % homes.length] ?? META;
+    const homeOf = ({ placement }: Item): number => homes[placement % homes.length] ?? META_SHARD;
     const shards = new Map(items.map((item) => [item.at, homeOf(item)]));
     if (job.allowsDuplicates) return shards;
     const answers = shardsOf(topic).map(async (shard) => {
@@ -173,7 +173,7 @@ export class CheckedPublishes {
     const elsewhere = items.filter((item) => shards.get(item.at) !== homeOf(item));
     if (elsewhere.length > 0) await this.#chooseOldest(topic, elsewhere, shards);
     for (const [repeated, first] of repeatsIn(items))
-      shards.set(repeated, shards.get(first) ?? META);
+      shards.set(repeated, shards.get(first) ?? META_SHARD);
     return shards;
   }
 
@@ -205,7 +205,7 @@ export class CheckedPublishes {
     };
     if (typeof shards === "number") return { joined: send(shards, request) };
     const events = eventsOf(request, clock.now());
-    const targets = Array.from({ length: events.count }, (_, at) => shards.get(at) ?? META);
+    const targets = Array.from({ length: events.count }, (_, at) => shards.get(at) ?? META_SHARD);
     const shares = sharesOf(request, events, targets);
     const sent = shares.map((share) => send(share.target, share.request));
     return { joined: joinShares(shares, sent) };

@@ -1,9 +1,9 @@
 /** Serves stale reads of topics from this node's replicas of their shards. See node-copies.ts. */
-import type { Service } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
 import type { Arguments } from "../../engine/operations/operation.ts";
 import { movedAway } from "../../models/events/topics/topic.ts";
-import { followsError } from "../../shard/following-shard.ts";
+import { followerError } from "../../shard/following-shard.ts";
 import type { ScopedEvents } from "../../engine/events/events-service.ts";
 import { DividedGroups } from "./divided-groups.ts";
 import { routedEvents } from "./events-on-shards.ts";
@@ -49,7 +49,7 @@ export class CopiedTopics {
    */
   shares: Shares = new Map();
   readonly #parts: TopicParts & ReturnType<typeof offer>;
-  readonly #service: Service<Pick<CopiedTopics, "has">>;
+  readonly #service: LinkService<Pick<CopiedTopics, "has">>;
 
   constructor(parts: TopicParts) {
     this.#parts = { ...parts, ...offer(parts) };
@@ -77,7 +77,7 @@ export class CopiedTopics {
     const parts = this.#parts;
     const routes = new CheckedRoutes(parts, (topics) => this.#checkOf(topics));
     const refuse = (): never => {
-      throw followsError();
+      throw followerError();
     };
     const others = { places: new SharedPlaces(parts, routes), topicParts: offerParts(parts) };
     const nothing = async (): Promise<void> => {};

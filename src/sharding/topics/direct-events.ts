@@ -2,7 +2,7 @@
  * Implements the event calls that every process sends directly to the shard of a partition, without
  * going through the meta shard.
  */
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { notFound } from "../../models/events/deliveries/delivery-errors.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import { movedAway } from "../../models/events/topics/topic.ts";
@@ -109,7 +109,7 @@ export class DirectEvents {
   }
 
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {
-    if (this.#parts.links.own === META) return this.local.topicOfDelivery(deliveryId);
+    if (this.#parts.links.own === META_SHARD) return this.local.topicOfDelivery(deliveryId);
     const topic = this.#parts.places.lastKnown(claimedOrigin(deliveryId)?.topicId ?? 0);
     if (topic === undefined) return this.local.topicOfDelivery(deliveryId);
     const namespace = this.scope.parts.options.namespaceName(topic.namespaceId) ?? "";
@@ -152,7 +152,8 @@ export class DirectEvents {
     const { routes, places, links, checkCurrent } = this.#parts;
     checkCurrent();
     const { topicId = 0, partition } = claimedOrigin(args[0]) ?? {};
-    if (links.own !== META && places.byId(topicId) === undefined) await this.#awaitTopic(topicId);
+    if (links.own !== META_SHARD && places.byId(topicId) === undefined)
+      await this.#awaitTopic(topicId);
     return routes.at(
       () => places.byId(topicId),
       (topic) => this.on(shardOf(topic, partition), name, args),
@@ -166,7 +167,7 @@ export class DirectEvents {
   async #awaitTopic(topicId: number): Promise<void> {
     const { places, links } = this.#parts;
     const checked = places.lastKnown(topicId);
-    await links.whenUp(META);
+    await links.whenUp(META_SHARD);
     await places.catchUp();
     const topic = places.byId(topicId);
     if (topic === undefined) throw notFound();

@@ -5,8 +5,8 @@
  */
 import { allApplied } from "../../base/outcome.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { checkGroupName, checkReached } from "../../models/events/groups/groups.ts";
 import { newName } from "../../models/events/groups/new-name.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -20,7 +20,7 @@ import { shardsOf } from "./topic-place.ts";
 
 export interface GroupParts extends Pick<TopicParts, "model" | "shard" | "random" | "links"> {
   readonly calls: TopicCalls;
-  readonly topicParts: Service<PartCalls>;
+  readonly topicParts: LinkService<PartCalls>;
 }
 
 type Admission = Pick<EncodedSubscribeOptions, "privateGroup">;
@@ -34,7 +34,7 @@ interface Calls {
 /** Callers must keep the topic from moving while they use these methods. */
 export class DividedGroups {
   readonly #parts: GroupParts;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /** Names of the groups that all shards are known to have. */
   readonly #agreed = new WeakMap<Topic, Set<string>>();
   /** The tail of each topic's queue of group changes. It never rejects. */
@@ -60,12 +60,12 @@ export class DividedGroups {
    * per-shard subscriptions. Any process can call it.
    */
   admit(namespaceId: number, options: EncodedSubscribeOptions): Promise<Admission> {
-    return this.#service.call(META, "admit", namespaceId, options);
+    return this.#service.call(META_SHARD, "admit", namespaceId, options);
   }
 
   /** Calls moved() on the meta shard, from any process. */
   sought(topicId: number, group: string): Promise<void> {
-    return this.#service.call(META, "sought", topicId, group);
+    return this.#service.call(META_SHARD, "sought", topicId, group);
   }
 
   /**

@@ -2,7 +2,7 @@
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
 import { allApplied, failInPart } from "../../base/outcome.ts";
-import type { Links, Service } from "../../cluster/links.ts";
+import type { Links, LinkService } from "../../cluster/links.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
 import { invoker } from "../../engine/operations/operation.ts";
@@ -50,7 +50,7 @@ const merges = {
 export interface DividedParts {
   readonly links: Pick<Links, "olderNode">;
   readonly groups: DividedGroups;
-  readonly topicParts: Service<PartCalls>;
+  readonly topicParts: LinkService<PartCalls>;
   on<Name extends CallName>(
     shard: number,
     name: Name,

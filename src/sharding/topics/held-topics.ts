@@ -46,7 +46,7 @@ export class HeldTopics {
   }
 
   /**
-   * Throws RowsLocked if a transaction has reserved the topic's next offsets. Operations that
+   * Throws RowsLockedError if a transaction has reserved the topic's next offsets. Operations that
    * publish call this.
    */
   requireOffsets(topicId: number): void {

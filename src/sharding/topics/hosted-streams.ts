@@ -4,8 +4,8 @@
  * ends when the link to that process closes.
  */
 import { CronosError } from "../../base/errors.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META, SHARDS_MAX } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { MovedMember } from "../../models/events/groups/group.ts";
 import type { Notice } from "../../models/events/history/topic-watchers.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -86,7 +86,7 @@ interface Hosted {
 }
 
 export class HostedStreams {
-  readonly service: Service<StreamCalls>;
+  readonly service: LinkService<StreamCalls>;
   /**
    * The meta shard's routed events API, for subscribers that do not route themselves. See
    * LegPlace.isDirect.
@@ -179,7 +179,7 @@ export class HostedStreams {
       ended: (reason, how) => over("ended", reason, how),
     };
     try {
-      const isDirect = from === META || place.isDirect === true;
+      const isDirect = from === META_SHARD || place.isDirect === true;
       const routed = isDirect ? undefined : this.routed?.inNamespace(() => namespaceId);
       const events = routed ?? this.#eventsOf(place, options.topic);
       subscription = await events.subscribeEncoded(options, subscriber);

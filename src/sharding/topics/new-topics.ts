@@ -9,7 +9,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { orUndefined } from "../../base/or-undefined.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { namespaceOf } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic, TopicSettings } from "../../models/events/topics/topic.ts";
@@ -90,7 +90,7 @@ export class NewTopics {
     return getOrCreate(this.#counts, shard, () => {
       const leaving = [...this.#waiting.keys()].filter((id) => isPlaceable(catalog.byId(id)));
       const coming = leaving.filter((id) => this.#moves.get(id)?.to === shard);
-      return countOn(shard) + coming.length - (shard === META ? leaving.length : 0);
+      return countOn(shard) + coming.length - (shard === META_SHARD ? leaving.length : 0);
     });
   }
 
@@ -138,15 +138,15 @@ export class NewTopics {
     const { id } = shard.run((tx) => {
       const topic = model.catalog.configure(tx, ref, settings);
       model.onStored?.({ view: tx, namespaceId: topic.namespaceId, pending: 0, bytes: 0 });
-      if (to === undefined || to === META) return topic;
+      if (to === undefined || to === META_SHARD) return topic;
       return model.catalog.replace(tx, ref, { ...topic.row, away: to });
     });
     if (to !== undefined) this.#waiting.delete(id);
-    if (to !== undefined && to !== META) mover.createOn(to, id);
+    if (to !== undefined && to !== META_SHARD) mover.createOn(to, id);
   }
 
   #chooseShard(): number {
-    const shard = this.isOn ? this.#parts.loadBalancer.leastLoadedShard() : META;
+    const shard = this.isOn ? this.#parts.loadBalancer.leastLoadedShard() : META_SHARD;
     const count = this.#counts.get(shard);
     if (count !== undefined) this.#counts.set(shard, count + 1);
     return shard;
@@ -160,8 +160,8 @@ export class NewTopics {
     } = this.#parts;
     if (!this.#waiting.has(id) || this.#moves.has(id)) return this.#moves.get(id)?.over;
     if (links.isClosed || catalog.byId(id)?.awaited !== undefined) return undefined;
-    const to = isPlaceable(catalog.byId(id)) ? this.#chooseShard() : META;
-    if (to === META) return void this.forget(id);
+    const to = isPlaceable(catalog.byId(id)) ? this.#chooseShard() : META_SHARD;
+    if (to === META_SHARD) return void this.forget(id);
     const over = this.#last.then(() => this.#move(id, to));
     const pause = () => sleep(clock, catalog.size * PAUSE_MS_PER_TOPIC);
     this.#last = this.#moves.size < UNPAUSED_MOVES_MAX ? over : over.then(pause);

@@ -4,8 +4,8 @@
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { globalTopics } from "../../models/events/messages/topic-ref.ts";
 import { lastOutboxKey } from "../../models/events/results/outbox.ts";
@@ -42,7 +42,7 @@ export interface SenderParts extends TopicParts {
 
 export class OutboxSender {
   readonly #parts: SenderParts;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   #round: Promise<void> | undefined;
   #isAwake = false;
   /**
@@ -61,7 +61,7 @@ export class OutboxSender {
   /** Resolves when all shards have delivered their current messages. Runs on the meta shard. */
   async flushAll(): Promise<void> {
     const { host, links } = this.#parts;
-    const others = host.routes.map.shards.filter((shard) => shard !== META);
+    const others = host.routes.map.shards.filter((shard) => shard !== META_SHARD);
     for (const shard of others) await links.whenUp(shard);
     await this.#flushOn(others);
   }
@@ -114,7 +114,7 @@ export class OutboxSender {
     const coordinator = new Coordinator(host, host.openSession());
     const found = new FoundLocks();
     const names = new Map([[links.own, { keys: [outboxName], ranges: [] }]]);
-    found.topics = { names, ready: async () => links.whenUp(META) };
+    found.topics = { names, ready: async () => links.whenUp(META_SHARD) };
     try {
       for (;;) {
         // The round uses no keys, so it avoids FoundLocks.addTo(), which locks all keys after a few

@@ -1,5 +1,5 @@
 /** The calls that the meta shard makes to the shards of a divided topic. */
-import type { Service } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
 import type { Origin } from "../../models/events/dedup/known-id.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import { movedAway } from "../../models/events/topics/topic.ts";
@@ -33,7 +33,7 @@ export interface PartCalls {
   refuseMistyped(topicId: number, name: string): void;
 }
 
-export function offerParts({ links, model, shard, events }: TopicParts): Service<PartCalls> {
+export function offerParts({ links, model, shard, events }: TopicParts): LinkService<PartCalls> {
   const open = (topicId: number): Topic => {
     const topic = model.catalog.byId(topicId);
     if (topic === undefined || topic.away !== undefined) throw movedAway(topic?.name ?? "");

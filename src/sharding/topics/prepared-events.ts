@@ -6,8 +6,8 @@
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Actor, AuditEntry, ChangeLog } from "../../engine/auth/change-log.ts";
 import { checkExpected } from "../../engine/events/expected-ids.ts";
 import { eventsEntry } from "../../engine/operations/audit-texts.ts";
@@ -16,7 +16,7 @@ import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { StoredArea } from "../../shard/turns.ts";
+import type { StoredKeyRangeSet } from "../../shard/turns.ts";
 import { processGone, topicsBusy, voided } from "../links/own-shard.ts";
 import type { Branch } from "../transactions/branch.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
@@ -50,7 +50,7 @@ export interface ChangeAnswer {
   /** The transaction's id. */
   readonly id: string;
   /** The locks that the transaction needs, if some were not free. In that case nothing was done. */
-  readonly busy: StoredArea | undefined;
+  readonly busy: StoredKeyRangeSet | undefined;
   readonly result?: ChangeResult | undefined;
 }
 
@@ -73,7 +73,7 @@ export interface PreparingParts extends TopicParts {
 }
 
 export class PreparedEvents {
-  readonly service: Service<ChangeCalls>;
+  readonly service: LinkService<ChangeCalls>;
   /** The callbacks in this process that are waiting for results, by shard and transaction id. */
   readonly listeners = new Map<string, (results: readonly ChangeResult[]) => void>();
   readonly #parts: PreparingParts;
@@ -100,7 +100,7 @@ export class PreparedEvents {
     const replyTo = request.wantsResults === true ? from : undefined;
     try {
       // Nothing is ever prepared on the meta shard.
-      const isMeta = this.#parts.links.own === META;
+      const isMeta = this.#parts.links.own === META_SHARD;
       if (!isMeta) for (const change of request.changes) this.#hold(branch, change);
       transaction.atCommit((tx) => this.#commit(tx, { id, replyTo, changes: request.changes }));
       return { id, busy: request.isLocked ? branch.tryClaim() : undefined };
@@ -149,7 +149,7 @@ export class PreparedEvents {
     const named = name === undefined ? undefined : catalog.find(topicRef(change.namespaceId, name));
     const origin = change.kind === "settle" ? claimedOrigin(change.deliveryId) : undefined;
     const topic = origin === undefined ? named : catalog.byId(origin.topicId);
-    const isOpen = topic === undefined ? links.own === META : topic.away === undefined;
+    const isOpen = topic === undefined ? links.own === META_SHARD : topic.away === undefined;
     if (isOpen && String(topic?.held) === String(change.partitions)) return topic;
     throw voided(topicsBusy);
   }
@@ -220,7 +220,7 @@ export class PreparedEvents {
         const entry = eventsEntry({ ...change, count: results[at]?.count ?? 0 }, change.actor);
         if (entry === false) continue;
         const namespace = this.#parts.host.namespaces.pathOf(change.namespaceId);
-        this.service.tell(META, "audit", change.actor, { ...entry, namespace });
+        this.service.tell(META_SHARD, "audit", change.actor, { ...entry, namespace });
       }
     });
   }

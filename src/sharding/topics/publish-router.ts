@@ -3,7 +3,7 @@
  * topic go through the meta shard if their ids could exist on another shard (see
  * checked-publishes.ts).
  */
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -101,7 +101,7 @@ export class PublishRouter {
 
   #divide(request: PublishCall, topics: readonly (TopicPlace | undefined)[]): Share<Target>[] {
     const wholes = new Set(topics.map((topic) => this.#targetOf(topic)));
-    const [only] = wholes.size === 0 ? [META] : wholes;
+    const [only] = wholes.size === 0 ? [META_SHARD] : wholes;
     if (only !== undefined && wholes.size <= 1) return [{ target: only, positions: [], request }];
     const events = eventsOf(request, this.#parts.clock.now());
     const own = topicsOfEvents(events, topics);
@@ -111,7 +111,7 @@ export class PublishRouter {
       if (topic?.homes !== undefined && !isPlain) checked.add(topic);
     }
     const targets = own.map((topic, at): Target => {
-      if (topic === undefined) return META;
+      if (topic === undefined) return META_SHARD;
       if (checked.has(topic)) return topic;
       const partition = (events.placement[at] as number) % (topic.homes?.length ?? 1);
       return this.#targetOf(topic) ?? shardOf(topic, partition);

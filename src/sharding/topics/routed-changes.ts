@@ -12,8 +12,8 @@ import type { Key } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
 import { unknownOutcomeError } from "../../base/outcome.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { checkId } from "../../engine/events/batch-queries.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
@@ -24,7 +24,7 @@ import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { batchKeys } from "../../models/events/results/batch-rows.ts";
 import { within } from "../../ports/sleep.ts";
 import { activeTrace } from "../../ports/trace-context.ts";
-import { badWrite } from "../../shard/operation.ts";
+import { invalidWriteError } from "../../shard/operation.ts";
 import type { FoundLocks } from "../keys/found-locks.ts";
 import type { TopicNeeds } from "../keys/several-keys.ts";
 import { notDone, notRun, topicsBusy, voided } from "../links/own-shard.ts";
@@ -49,7 +49,7 @@ export interface ChangesParts extends TopicParts {
   readonly routes: TopicRoutes;
   readonly places: SharedPlaces;
   readonly preparedEvents: PreparedEvents;
-  readonly placement: Service<PlacementCalls>;
+  readonly placement: LinkService<PlacementCalls>;
 }
 
 export interface AddedChange {
@@ -88,7 +88,7 @@ export class RoutedChanges implements Deferred {
   }
 
   add(given: TopicChange, bytes = 0): AddedChange {
-    if ((this.#bytes += bytes) > BYTES_MAX) this.#fail(badWrite(this.#bytes, BYTES_MAX));
+    if ((this.#bytes += bytes) > BYTES_MAX) this.#fail(invalidWriteError(this.#bytes, BYTES_MAX));
     const trace = given.kind === "publish" && activeTrace();
     const change = trace ? { ...given, options: { ...given.options, trace } } : given;
     const added = { change, results: new Map() };
@@ -159,7 +159,7 @@ export class RoutedChanges implements Deferred {
     try {
       const committed = await this.#route(commit);
       if (this.#awaited.length > 0) await this.#results();
-      if (created.length > 0) await placement.call(META, "settled", created).catch(() => {});
+      if (created.length > 0) await placement.call(META_SHARD, "settled", created).catch(() => {});
       return committed;
     } catch (error) {
       if (this.#coordinator.deferred === this) this.#coordinator.rollback();
@@ -262,7 +262,7 @@ export class RoutedChanges implements Deferred {
     const topic = this.#topicOf(change);
     // The earlier release could not finish prepared changes.
     if (this.#isUpgrading && topic !== undefined && isElsewhere(topic)) return undefined;
-    if (change.avoidsMeta === true && shardsOf(topic).includes(META)) return undefined;
+    if (change.avoidsMeta === true && shardsOf(topic).includes(META_SHARD)) return undefined;
     return changeByShard(change, topic, this.#parts.clock.now());
   }
 
@@ -272,9 +272,9 @@ export class RoutedChanges implements Deferred {
     const ids = new Set(divided.flatMap((change) => this.#topicOf(change)?.id ?? []));
     const created = this.#newTopics();
     try {
-      await links.whenUp(META);
-      for (const id of ids) await placement.call(META, "gather", id);
-      if (created.length > 0) await placement.call(META, "settled", created);
+      await links.whenUp(META_SHARD);
+      for (const id of ids) await placement.call(META_SHARD, "gather", id);
+      if (created.length > 0) await placement.call(META_SHARD, "settled", created);
     } catch (error) {
       throw notDone(error);
     }

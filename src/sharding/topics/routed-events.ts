@@ -1,6 +1,6 @@
 /** Implements the event operations that need custom routing on the meta shard. */
 import { allApplied } from "../../base/outcome.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { awaitResult, endsWait } from "../../engine/events/await-result.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
@@ -134,7 +134,7 @@ export class RoutedEvents extends DirectEvents {
       if (leftMs === 0 || endsWait(value, options)) return value;
       const wait = { ...options, waitMs: Math.min(leftMs, REMOTE_WAIT_MS_MAX) };
       const waits = shardsOf(this.#find(name)).map((shard) => {
-        const signal = shard === META ? options.signal : undefined;
+        const signal = shard === META_SHARD ? options.signal : undefined;
         return this.on(shard, "result", [name, id, { ...wait, signal }]);
       });
       await Promise.all(waits);
@@ -250,7 +250,7 @@ export class RoutedEvents extends DirectEvents {
       const shown = away.filter((topic) => {
         return topic.namespaceId === namespaceId && this.scope.isVisible?.(topic.name) !== false;
       });
-      const elsewhere = [...byShard(shown)].filter(([shard]) => shard !== META);
+      const elsewhere = [...byShard(shown)].filter(([shard]) => shard !== META_SHARD);
       const others = elsewhere.map(async ([shard, topics]) => {
         await links.whenUp(shard);
         return calls.call(
@@ -259,7 +259,7 @@ export class RoutedEvents extends DirectEvents {
           args,
         );
       });
-      const own = this.on(META, name, args);
+      const own = this.on(META_SHARD, name, args);
       if (name === "runRetention") await allApplied([own, ...others]);
       return Promise.all([own, Promise.all(others)]);
     });

@@ -6,8 +6,8 @@
  *   joining ──▶ joined ──partitions move, or a link closes──▶ joining … ──▶ ended
  */
 import { toCronosError } from "../../base/errors.ts";
-import { shardDown } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { shardDownError } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import type { MovedMember } from "../../models/events/groups/group.ts";
 import { newName } from "../../models/events/groups/new-name.ts";
@@ -124,7 +124,7 @@ export class RoutedSubscription implements EncodedSubscription {
    * release must route the subscription itself.
    */
   get #isDirect(): boolean {
-    return !this.#parts.places.runsEarlierRelease(META);
+    return !this.#parts.places.runsEarlierRelease(META_SHARD);
   }
 
   readonly #topic = (): TopicPlace | undefined => {
@@ -158,7 +158,7 @@ export class RoutedSubscription implements EncodedSubscription {
     const topic = this.#topic();
     const { moved } = options;
     // Without a link to the meta shard, this process knows no topics.
-    if (!this.#parts.links.to(META)) throw shardDown(META);
+    if (!this.#parts.links.to(META_SHARD)) throw shardDownError(META_SHARD);
     if (this.#isDirect && this.#topicId !== undefined && topic?.id !== this.#topicId) {
       return this.#end(`Topic ${options.topic} was deleted`);
     }
@@ -253,7 +253,7 @@ export class RoutedSubscription implements EncodedSubscription {
       return this.#end(`The process of shard ${shard} has ended`, { isPassing: true });
     }
     // A restart of the meta shard loses a topic that has only consumers, so its id may change.
-    if (shard === META) this.#topicId = undefined;
+    if (shard === META_SHARD) this.#topicId = undefined;
     this.#dropLegs();
     this.#queue.clear();
     return this.#joinAgain((options) => this.#join(options));

@@ -1,6 +1,6 @@
 /** A webhook is stored with its topic, and the process of that shard sends its requests. */
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { WebhookPlace, WebhookStore } from "../../engine/webhooks/webhooks.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { RoutingParts } from "./routed-events.ts";
@@ -8,7 +8,7 @@ import type { TopicParts } from "./topic-parts.ts";
 import { shardOf } from "./topic-place.ts";
 import type { TopicPlace } from "./topic-place.ts";
 
-export function offerWebhooks({ links, webhooks: { own } }: TopicParts): Service<WebhookStore> {
+export function offerWebhooks({ links, webhooks: { own } }: TopicParts): LinkService<WebhookStore> {
   return links.offer<WebhookStore>("webhooks", {
     list: (_from, namespaceId) => own.list(namespaceId),
     put: (_from, place, request) => own.put(place, request),
@@ -20,13 +20,16 @@ export function offerWebhooks({ links, webhooks: { own } }: TopicParts): Service
  * Returns the meta shard's webhook store, which routes each call to the shard of the webhook's
  * topic.
  */
-export function routedWebhooks(parts: RoutingParts, service: Service<WebhookStore>): WebhookStore {
+export function routedWebhooks(
+  parts: RoutingParts,
+  service: LinkService<WebhookStore>,
+): WebhookStore {
   const { routes, places, placer, links } = parts;
   const finder = (place: WebhookPlace) => () => places.find(place.namespaceId, place.topic);
   return {
     list: (namespaceId) => {
       return routes.run({ topics: () => undefined }, async () => {
-        const lists = [META, ...routes.others].map(async (shard) => {
+        const lists = [META_SHARD, ...routes.others].map(async (shard) => {
           await links.whenUp(shard);
           return places.runsEarlierRelease(shard) ? [] : service.call(shard, "list", namespaceId);
         });

@@ -6,8 +6,8 @@
  * A process that has missed an update is refused by the shard that it calls: see movedAway().
  */
 import { outcomeOf } from "../../base/outcome.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { nameOf, namespaceOf, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { within } from "../../ports/sleep.ts";
@@ -44,7 +44,7 @@ export class SharedPlaces {
   version = 0;
   readonly #parts: TopicParts;
   readonly #routes: TopicRoutes;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /** This process's copy of the locations. The meta shard uses its catalog instead. */
   readonly #byId = new Map<number, TopicPlace>();
   readonly #byName = new Map<string, TopicPlace>();
@@ -81,7 +81,7 @@ export class SharedPlaces {
       announced: (_from, ref) => routes.creating.get(model.catalog.find(ref)?.id ?? 0),
     });
     links.onDown((other) => this.#upgraded.delete(other));
-    if (links.own === META) {
+    if (links.own === META_SHARD) {
       links.onUp((other) => this.#tellAll(other));
       shard.attach({ rebuild: () => links.others.forEach((other) => this.#tellAll(other)) });
       model.onTopicCreated.add(({ id }) => {
@@ -91,7 +91,7 @@ export class SharedPlaces {
       return;
     }
     links.onDown((other) => {
-      if (other !== META) return;
+      if (other !== META_SHARD) return;
       for (const [id, place] of this.#byId) this.#former.set(id, place);
       this.#takeAll([]);
       routes.release();
@@ -101,13 +101,13 @@ export class SharedPlaces {
   find(namespaceId: number, name: unknown): TopicPlace | undefined {
     if (typeof name !== "string") return undefined;
     const { links, model } = this.#parts;
-    if (links.own === META) return model.catalog.find(topicRef(namespaceId, name));
+    if (links.own === META_SHARD) return model.catalog.find(topicRef(namespaceId, name));
     return this.#byName.get(`${namespaceId} ${name}`);
   }
 
   byId(topicId: number): TopicPlace | undefined {
     const { links, model } = this.#parts;
-    return links.own === META ? model.catalog.byId(topicId) : this.#byId.get(topicId);
+    return links.own === META_SHARD ? model.catalog.byId(topicId) : this.#byId.get(topicId);
   }
 
   /** Returns a topic's name for permission checks, even while the meta shard restarts. */
@@ -129,12 +129,12 @@ export class SharedPlaces {
    * Whether some node runs the previous release. Such a node could become the leader of any shard.
    */
   get isUpgrading(): boolean {
-    return this.#parts.links.olderNode !== undefined || this.runsEarlierRelease(META);
+    return this.#parts.links.olderNode !== undefined || this.runsEarlierRelease(META_SHARD);
   }
 
   /** Resolves when this process has received everything that the meta shard has sent so far. */
   async catchUp(): Promise<void> {
-    await this.#service.call(META, "ping");
+    await this.#service.call(META_SHARD, "ping");
   }
 
   /**
@@ -144,7 +144,7 @@ export class SharedPlaces {
   async wasCreated(ref: TopicRef, error: unknown): Promise<boolean> {
     const isRefused = outcomeOf(error) === "moved";
     if (!isRefused || this.isUpgrading) return false;
-    await this.#service.call(META, "announced", ref);
+    await this.#service.call(META_SHARD, "announced", ref);
     return this.find(namespaceOf(ref), nameOf(ref)) !== undefined;
   }
 
@@ -165,7 +165,8 @@ export class SharedPlaces {
   hold(hold: Hold): void {
     if (String(hold) === String(this.#hold)) return;
     this.#hold = hold;
-    for (const each of [META, ...this.#parts.links.others]) this.#service.tell(each, "hold", hold);
+    for (const each of [META_SHARD, ...this.#parts.links.others])
+      this.#service.tell(each, "hold", hold);
   }
 
   /** Resolves when the calls that are now running on the topic have finished in all processes. */
@@ -219,5 +220,5 @@ export class SharedPlaces {
 
 /** Returns whether any part of the topic is outside of the meta shard. */
 export function isElsewhere(topic: TopicPlace): boolean {
-  return shardsOf(topic).some((shard) => shard !== META);
+  return shardsOf(topic).some((shard) => shard !== META_SHARD);
 }

@@ -1,7 +1,7 @@
 /** Runs the monitor's topic queries on the shards that have the topics, and merges the results. */
 import { keyU48, keyU48Max } from "../../base/key.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { idsOf } from "../../engine/monitor/monitor.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import type { Watcher } from "../../models/events/history/topic-watchers.ts";
@@ -49,7 +49,7 @@ const POINTS_MS_MAX = 2_000;
 
 type Name = Exclude<keyof OwnReads, "watch">;
 type Result<Read extends Name> = Awaited<ReturnType<OwnReads[Read]>>;
-type Reads = Service<{ read(name: Name, args: readonly unknown[]): unknown }>;
+type Reads = LinkService<{ read(name: Name, args: readonly unknown[]): unknown }>;
 
 export function offerReads({ links, monitors, shard }: TopicParts): Reads {
   return links.offer("topic reads", {
@@ -131,7 +131,7 @@ export class SpreadReads implements TopicReads, AwayReads {
         const next = tokenOf([following.name, 0]);
         return { items: page.items, next, scanned, complete: page.items.length >= limit };
       }
-      return this.#read(META, "search", [], query);
+      return this.#read(META_SHARD, "search", [], query);
     });
   }
 
@@ -251,7 +251,7 @@ export class SpreadReads implements TopicReads, AwayReads {
   #each<T>(ids: Ids, ask: (shard: number, ids: Ids) => Promise<T>): Promise<T[]> {
     return this.#parts.routes.run({ topics: () => this.#find(ids) }, () => {
       const asked = Array.from(byShard(this.#find(ids)), ([shard, own]) => ask(shard, idsOf(own)));
-      return Promise.all(asked.length === 0 ? [ask(META, [])] : asked);
+      return Promise.all(asked.length === 0 ? [ask(META_SHARD, [])] : asked);
     });
   }
 }

@@ -2,7 +2,7 @@
  * Gives one process access to the topics of all shards, by connecting the components in this
  * folder. See docs/design/shards.md.
  */
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
@@ -84,8 +84,8 @@ export class SpreadTopics {
       settled: (_from, refs) => placer.settled(refs),
     });
     const create = async (refs: readonly TopicRef[]): Promise<void> => {
-      await parts.links.whenUp(META);
-      if (!places.isUpgrading) await placement.call(META, "create", refs);
+      await parts.links.whenUp(META_SHARD);
+      if (!places.isUpgrading) await placement.call(META_SHARD, "create", refs);
     };
     const outboxes = new OutboxSender({ ...parts, places, changesOf: this.changesOf });
     const shared = { ...parts, routes, places, calls, streams, topicParts, placer, outboxes };
@@ -95,12 +95,12 @@ export class SpreadTopics {
       publish: (_from, topic, request) => checked.publish(topic, request),
     });
     const check: RouterParts["check"] = (topic, request) => {
-      return checks.call(META, "publish", placeOf(topic), request);
+      return checks.call(META_SHARD, "publish", placeOf(topic), request);
     };
     const router = new PublishRouter({ ...shared, check, create });
     const routing = { ...shared, router, groups: new DividedGroups(shared) };
     const webhookCalls = offerWebhooks(parts);
-    if (parts.links.own !== META) {
+    if (parts.links.own !== META_SHARD) {
       this.events = directEvents(routing, parts.events);
       return;
     }
@@ -127,7 +127,7 @@ export class SpreadTopics {
     const { model, links, heldTopics } = this.#parts;
     const topic = model.catalog.find(ref);
     if (isNewTopic(topic) && this.placer?.newTopics.isOn === true) return true;
-    if (topic === undefined) return links.own !== META;
+    if (topic === undefined) return links.own !== META_SHARD;
     if (heldTopics?.isFree(topic.id) === false) return true;
     return !topic.isWhole || this.#routes.held(topic.id) !== undefined;
   }
@@ -135,15 +135,15 @@ export class SpreadTopics {
   /** Applies isAway() to the topic of a delivery. */
   isDeliveryAway(deliveryId: string): boolean {
     const topic = this.places.byId(claimedOrigin(deliveryId)?.topicId ?? 0);
-    if (topic === undefined) return this.#parts.links.own !== META;
+    if (topic === undefined) return this.#parts.links.own !== META_SHARD;
     return this.isAway(topicRef(topic.namespaceId, topic.name));
   }
 
   /** Returns the topic's shard, or the meta shard if the topic is divided or unknown. */
   ownerOf(namespaceId: number, name: string): number {
     const topic = this.places.find(namespaceId, name);
-    const isDirect = topic?.homes === undefined && !this.places.runsEarlierRelease(META);
-    return isDirect ? shardOf(topic) : META;
+    const isDirect = topic?.homes === undefined && !this.places.runsEarlierRelease(META_SHARD);
+    return isDirect ? shardOf(topic) : META_SHARD;
   }
 
   ownerOfDelivery(deliveryId: string): number {

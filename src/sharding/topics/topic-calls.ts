@@ -1,14 +1,14 @@
 /** Sends calls of the events API to the shard that has their topic, and runs them there. */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
 import { invoker } from "../../engine/operations/operation.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import { globalTopics, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
-import { RowsLocked } from "../../shard/spread.ts";
+import { RowsLockedError } from "../../shard/spread.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
 /**
@@ -41,7 +41,7 @@ interface Calls {
 export class TopicCalls {
   /** The events API that routes to all shards. Only the meta shard has it. */
   routed: ScopedEvents | undefined;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   readonly #parts: TopicParts;
 
   constructor(parts: TopicParts) {
@@ -89,7 +89,7 @@ export class TopicCalls {
     // HeldTopics.requireOffsets().
     const publish = (): Promise<unknown> => {
       return Promise.resolve(call()).catch((error: unknown) => {
-        return error instanceof RowsLocked ? error.rerun(publish) : Promise.reject(error);
+        return error instanceof RowsLockedError ? error.rerun(publish) : Promise.reject(error);
       });
     };
     const run = name.startsWith("publish") ? publish : call;
@@ -103,7 +103,9 @@ export class TopicCalls {
 
   /** Sends a call to the meta shard, which routes it to the topic. */
   route<Name extends CallName>(namespaceId: number, name: Name, args: ArgumentsOf<Name>) {
-    return this.#service.call(META, "route", namespaceId, name, args) as Promise<ResultOf<Name>>;
+    return this.#service.call(META_SHARD, "route", namespaceId, name, args) as Promise<
+      ResultOf<Name>
+    >;
   }
 
   /** Returns a shard's event counts over all namespaces. */

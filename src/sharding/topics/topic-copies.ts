@@ -9,8 +9,8 @@ import { isDeepStrictEqual } from "node:util";
 import { CronosError } from "../../base/errors.ts";
 import { keyU32, readKeyU16 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { outlivesMove } from "../../models/events/topic-lifecycle.ts";
 import type { GroupRow } from "../../models/events/groups/group.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
@@ -106,7 +106,7 @@ export interface CopyCalls {
 }
 
 export class TopicCopies {
-  readonly service: Service<CopyCalls>;
+  readonly service: LinkService<CopyCalls>;
   readonly #parts: TopicParts;
   readonly #rows: RowMover<MovingTopic, TopicRow>;
   /** Whether this shard is sending only some partitions of a topic. */
@@ -122,7 +122,7 @@ export class TopicCopies {
   constructor(parts: TopicParts) {
     const { links, shard, model } = parts;
     this.#parts = parts;
-    if (links.own !== META) {
+    if (links.own !== META_SHARD) {
       model.catalog.firstGroupId = GROUP_IDS_FROM + links.own * GROUP_IDS_PER_SHARD;
     }
     this.#rows = new RowMover<MovingTopic, TopicRow>(parts, {
@@ -136,7 +136,7 @@ export class TopicCopies {
     });
     // A rollback may have undone the closing of the topic.
     shard.attach({ rebuild: () => this.#interrupt() });
-    links.onDown((other) => other === META && this.#interrupt());
+    links.onDown((other) => other === META_SHARD && this.#interrupt());
     this.service = links.offer<CopyCalls>("topic copies", {
       create: (_from, topic) => {
         this.#create(topic);
@@ -281,7 +281,7 @@ export class TopicCopies {
     const { catalog, dispatcher } = model;
     await this.#execute((tx) => {
       deleteTopicRows(tx, row.id);
-      if (links.own === META) return;
+      if (links.own === META_SHARD) return;
       catalog.remove(tx, ref);
       catalog.replace(tx, ref, { ...row, away: links.own, homes: undefined, held: undefined });
       tx.put(deliveryKeyKey, key);
@@ -310,7 +310,7 @@ export class TopicCopies {
   #storeRow(tx: Transaction, row: TopicRow): void {
     const { model, links } = this.#parts;
     const { ref, held } = this.#topic(row.id);
-    if (links.own === META || held !== undefined) return;
+    if (links.own === META_SHARD || held !== undefined) return;
     model.catalog.replace(tx, ref, { ...row, homes: undefined, held: undefined, away: links.own });
   }
 

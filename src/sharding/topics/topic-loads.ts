@@ -1,6 +1,6 @@
 /** Periodically collects each shard's publish counts and metrics on the meta shard. */
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/common/metrics.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { within } from "../../ports/sleep.ts";
@@ -54,7 +54,7 @@ interface Calls {
 
 export class TopicLoads {
   readonly #parts: TopicParts;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /** The publish counts that all shards have reported since the last take(), by topic id. */
   readonly #published = new Map<number, Published>();
   #timer: Timer | undefined;
@@ -62,7 +62,7 @@ export class TopicLoads {
   constructor(parts: TopicParts) {
     const { model, links, metrics } = parts;
     this.#parts = parts;
-    if (links.own === META) this.#collectLater();
+    if (links.own === META_SHARD) this.#collectLater();
     let published = new Map<number, number>();
     model.onPublished = (topicId, events) => add(published, topicId, events);
     this.#service = links.offer<Calls>("topic loads", {
@@ -97,7 +97,7 @@ export class TopicLoads {
   #collectLater(): void {
     const { clock, links } = this.#parts;
     const collect = async (): Promise<void> => {
-      const reports = [META, ...links.others].map((shard) => this.#collect(shard));
+      const reports = [META_SHARD, ...links.others].map((shard) => this.#collect(shard));
       await within(clock, ANSWER_MS_MAX, Promise.allSettled(reports));
       if (!links.isClosed) this.#collectLater();
     };

@@ -10,7 +10,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
 import type { Topic, TopicRow } from "../../models/events/topics/topic.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
@@ -251,9 +251,9 @@ export class TopicMover {
     const keyless = topic.homes === undefined ? given.keyless : topic.isKeyless;
     const homes = new Set(all).size > 1 ? all : undefined;
     const row = { ...given, keyless, homes, held: undefined, away: all[0] };
-    if (all.includes(META)) copies.settle(topic, keptOn(row, META), row);
+    if (all.includes(META_SHARD)) copies.settle(topic, keptOn(row, META_SHARD), row);
     else {
-      if (topic.away === undefined) model.lifecycle.closeTopic(topic, META);
+      if (topic.away === undefined) model.lifecycle.closeTopic(topic, META_SHARD);
       shard.run((tx) => {
         tx.useReserve();
         deleteTopicRows(tx, topicId);
@@ -273,7 +273,7 @@ export class TopicMover {
     const tidy = async (): Promise<void> => {
       const topic = this.#moving === topicId ? undefined : model.catalog.byId(topicId);
       if (topic === undefined) return;
-      if (shardsOf(topic).includes(META)) copies.settle(topic, keptOn(topic.row, META));
+      if (shardsOf(topic).includes(META_SHARD)) copies.settle(topic, keptOn(topic.row, META_SHARD));
       else shard.run((tx) => deleteTopicRows(tx, topicId));
     };
     const tidied = tidy().catch(
@@ -295,7 +295,7 @@ export class TopicMover {
   async #sendTopics(shard: number): Promise<void> {
     const { links, routes, copies, model, shard: meta } = this.#parts;
     const tell = async (): Promise<void> => {
-      if (shard === META || links.to(shard) === undefined) return;
+      if (shard === META_SHARD || links.to(shard) === undefined) return;
       const own = (byShard(routes.placed.values()).get(shard) ?? []).map((place) => {
         const kept = keptOn({ ...place, keyless: place.isKeyless }, shard);
         const mayLack = !this.#complete.has(shard) && place.homes === undefined;
@@ -318,7 +318,7 @@ function isWhole({ moving, homes }: Leg): boolean {
 
 function keptOn({ id, homes, keyless }: Omit<KeptTopic, "held">, shard: number): KeptTopic {
   const held = homes && partitionsOn(homes, shard);
-  return { id, homes: shard === META ? homes : undefined, held, keyless };
+  return { id, homes: shard === META_SHARD ? homes : undefined, held, keyless };
 }
 
 function inUse(): CronosError {

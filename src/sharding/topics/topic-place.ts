@@ -1,6 +1,6 @@
 /** Describes a topic's location: one shard, or a shard for each partition if it is divided. */
 import { pushTo } from "../../base/maps.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 
 /** The name and location of a topic, which all processes know. */
@@ -24,7 +24,7 @@ export function isNewTopic(topic: TopicPlace | undefined): boolean {
  * unknown topic to the meta shard.
  */
 export function shardOf(topic: TopicPlace | undefined, partition = 0): number {
-  return topic?.homes?.[partition] ?? topic?.homes?.[0] ?? topic?.away ?? META;
+  return topic?.homes?.[partition] ?? topic?.homes?.[0] ?? topic?.away ?? META_SHARD;
 }
 
 /** Returns the topic's distinct shards in partition order, or only the shard of `partition`. */

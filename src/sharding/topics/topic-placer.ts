@@ -4,7 +4,7 @@
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { webhookKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
@@ -78,7 +78,7 @@ export class TopicPlacer {
     // The previous release sends all event changes of its transactions to the meta shard, so their
     // topics must move here.
     model.catalog.onAway = ({ id }) => {
-      if (parts.places.isUpgrading) this.#bring(id, META).catch(() => {});
+      if (parts.places.isUpgrading) this.#bring(id, META_SHARD).catch(() => {});
     };
   }
 
@@ -90,7 +90,7 @@ export class TopicPlacer {
   /** Pins the topic to the meta shard. Returns a promise if it has to move here first. */
   #bind({ id, isWhole }: Topic): Promise<void> | undefined {
     this.#bound.add(id);
-    return isWhole && !this.#parts.routes.held(id) ? undefined : this.#bring(id, META);
+    return isWhole && !this.#parts.routes.held(id) ? undefined : this.#bring(id, META_SHARD);
   }
 
   /**
@@ -104,11 +104,12 @@ export class TopicPlacer {
     this.#gathered.add(id);
     if (held !== undefined) return held.then(() => this.gather({ id }));
     // An earlier release has schedules, webhooks and transactions only on the meta shard.
-    if (topic?.isWhole === false && links.olderNode !== undefined) return this.#bring(id, META);
+    if (topic?.isWhole === false && links.olderNode !== undefined)
+      return this.#bring(id, META_SHARD);
     if (topic?.homes === undefined) return undefined;
     const owners = this.#parts.owners();
     const homes = shardsOf(topic).filter((shard) => owners.includes(shard));
-    return this.#bring(id, homes.find((shard) => shard !== META) ?? META);
+    return this.#bring(id, homes.find((shard) => shard !== META_SHARD) ?? META_SHARD);
   }
 
   /** Starts a manual move, which continues in the background. Throws INVALID_ARGUMENT. */
@@ -121,7 +122,7 @@ export class TopicPlacer {
       const text = `Partitions of ${topic.name} must be from 0 to ${homes.length - 1}`;
       throw new CronosError("INVALID_ARGUMENT", `${text}: got ${wrong}`);
     }
-    if (to !== META) this.#parts.links.requireUpgraded(`move topic ${topic.name}`);
+    if (to !== META_SHARD) this.#parts.links.requireUpgraded(`move topic ${topic.name}`);
     this.#bound.delete(topicId);
     const check = (): void => this.#check(topicId, to);
     check();
@@ -152,10 +153,10 @@ export class TopicPlacer {
     const { routes, mover, loadBalancer } = this.#parts;
     // A move in progress may have a drained shard as its target.
     await mover.idle();
-    for (const { id: topicId, homes, away = META } of Array.from(routes.placed.values())) {
+    for (const { id: topicId, homes, away = META_SHARD } of Array.from(routes.placed.values())) {
       for (const shard of new Set(homes ?? [away])) {
-        if (shard === META || shards.includes(shard)) continue;
-        const to = this.#whyStays(topicId) ? META : loadBalancer.leastLoadedOf(shards);
+        if (shard === META_SHARD || shards.includes(shard)) continue;
+        const to = this.#whyStays(topicId) ? META_SHARD : loadBalancer.leastLoadedOf(shards);
         const partitions = homes && partitionsOn(homes, shard);
         const check = (): void => this.#check(topicId, to, shards);
         await mover.move({ topicId, to, partitions, isNeeded: true, check });
@@ -186,7 +187,7 @@ export class TopicPlacer {
 
   countOn(shard: number): number {
     let count = 0;
-    for (const { homes, away = META, awaited } of this.#parts.model.catalog.topics()) {
+    for (const { homes, away = META_SHARD, awaited } of this.#parts.model.catalog.topics()) {
       if (awaited === undefined && (homes?.includes(shard) ?? away === shard)) count++;
     }
     return count;
@@ -208,9 +209,9 @@ export class TopicPlacer {
   }
 
   #check(topicId: number, to: number, owners = this.#parts.owners()): void {
-    if (to === META) return;
+    if (to === META_SHARD) return;
     if (!owners.includes(to)) {
-      const all = [...new Set([META, ...owners])].join(", ");
+      const all = [...new Set([META_SHARD, ...owners])].join(", ");
       throw new CronosError(
         "INVALID_ARGUMENT",
         `Shard must be 0 or have slots: one of ${all}, got ${to}`,

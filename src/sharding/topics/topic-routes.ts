@@ -3,7 +3,7 @@
  * locations (shared-places.ts), so a move only has to hold new calls and wait for the running
  * calls.
  */
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { byShard, shardsOf } from "./topic-place.ts";
 import type { TopicPlace } from "./topic-place.ts";
@@ -54,7 +54,7 @@ export class TopicRoutes {
 
   /** The shards other than the meta shard that have topics. */
   get others(): readonly number[] {
-    return [...byShard(this.placed.values()).keys()].filter((shard) => shard !== META);
+    return [...byShard(this.placed.values()).keys()].filter((shard) => shard !== META_SHARD);
   }
 
   /**
@@ -139,7 +139,7 @@ export class TopicRoutes {
       if (topics?.some((topic) => topic?.id === hold.topicId) ?? true) return hold.over;
     }
     const { links } = this.#parts;
-    let starting = links.whenUp(META);
+    let starting = links.whenUp(META_SHARD);
     for (const topic of topics ?? []) {
       if (topic !== undefined) starting ??= this.creating.get(topic.id);
       for (const shard of shardsOf(topic)) starting ??= links.whenUp(shard);

@@ -1,7 +1,7 @@
 /** The requests and replies with which a coordinator begins and ends a branch (branch.ts). */
 import type { Key } from "../../base/key.ts";
-import type { CommitPlace } from "../../shard/interactive-host.ts";
-import type { StoredArea } from "../../shard/turns.ts";
+import type { CommitPosition } from "../../shard/interactive-host.ts";
+import type { StoredKeyRangeSet } from "../../shard/turns.ts";
 import type { LockRequest } from "./key-locks.ts";
 
 export interface BeginRequest {
@@ -20,7 +20,7 @@ export interface BeginRequest {
    * The names to claim along with `lock`. An earlier attempt passed them to Branch.hold() and found
    * them taken.
    */
-  readonly names?: StoredArea | undefined;
+  readonly names?: StoredKeyRangeSet | undefined;
   /**
    * The purpose of a transaction with `lock`, if it is an EXEC or moves keys to their new owner.
    */
@@ -47,7 +47,7 @@ export interface ClaimedStamp {
 }
 
 export interface Committed {
-  readonly place: CommitPlace | undefined;
+  readonly place: CommitPosition | undefined;
   /** The replies of the commands that ran at commit. */
   readonly results: readonly Buffer[];
 }

@@ -10,13 +10,13 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
-import { META } from "../../cluster/slot-map.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
-import type { CommitPlace } from "../../shard/interactive-host.ts";
+import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { everything, TURNS_AWAITED_MAX } from "../../shard/turns.ts";
-import type { Footprint, StoredArea } from "../../shard/turns.ts";
+import { exclusiveFootprint, PRIORITIES_AWAITED_MAX } from "../../shard/turns.ts";
+import type { TransactionFootprint, StoredKeyRangeSet } from "../../shard/turns.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { BeginRequest, ClaimedStamp, CommitRequest, Committed } from "./branch-messages.ts";
 import { CommandAdmission } from "./command-admission.ts";
@@ -84,7 +84,7 @@ export class Branch {
    * The rows of the last transaction, if it had a conflict. The next transaction is then a retry
    * with priority.
    */
-  #failedRows: Footprint | undefined;
+  #failedRows: TransactionFootprint | undefined;
 
   constructor(host: BranchHost, session: Session, coordinator: number) {
     this.#host = host;
@@ -139,7 +139,8 @@ export class Branch {
     await open.lock?.granted;
     this.#stillOpen(open);
     // Claim now, because waiting here later, with locks on lower shards, could deadlock.
-    if (open.claimsAll === true || open.isExclusive === true) await this.#claim(open, everything);
+    if (open.claimsAll === true || open.isExclusive === true)
+      await this.#claim(open, exclusiveFootprint);
     else if (open.names !== undefined) await this.#claim(open, open.rows);
     routes.check(open.version);
     open.placement = routes.map;
@@ -208,7 +209,7 @@ export class Branch {
    * could deadlock. Returns the names if they are not free; the transaction must then restart and
    * claim them in begin().
    */
-  tryClaim(): StoredArea | undefined {
+  tryClaim(): StoredKeyRangeSet | undefined {
     const open = must(this.#open);
     const { held } = this.#host;
     const queued = open.claim ? undefined : (open.claim = held.claim(open.rows)).granted;
@@ -251,7 +252,7 @@ export class Branch {
 
   async #prepare(decider: number, holdsNothing: boolean, onLocked: () => void) {
     const { open: own, transaction } = this.#ending();
-    for (let left = holdsNothing && !own.lock ? TURNS_AWAITED_MAX : 0; left > 0; left--) {
+    for (let left = holdsNothing && !own.lock ? PRIORITIES_AWAITED_MAX : 0; left > 0; left--) {
       const turn = transaction.turnInTheWay;
       if (turn === undefined) break;
       await turn.ended;
@@ -281,7 +282,7 @@ export class Branch {
     if (isAlone && (transaction.hasWrites || request.isAligned === true || !isInDoubt())) {
       // The commit must wait for prepared transactions that hold rows which this transaction has
       // read. Nothing is ever prepared on the meta shard.
-      if (transaction.hasWrites && links.own !== META) {
+      if (transaction.hasWrites && links.own !== META_SHARD) {
         const needed = footprintOf(transaction);
         transaction.checkAtCommit(() => {
           locks.require(needed);
@@ -324,7 +325,7 @@ export class Branch {
       open: OpenTransaction,
       lock: KeyLock,
     ) => Promise<void>,
-  ): Promise<{ readonly place: CommitPlace | undefined; readonly claim: number }> {
+  ): Promise<{ readonly place: CommitPosition | undefined; readonly claim: number }> {
     const { shard, locks, namespaces } = this.#host;
     const { assumedPaths } = this.session;
     const { open, transaction } = this.#ending();
@@ -361,14 +362,14 @@ export class Branch {
    * nothing is ever prepared there.
    */
   #noteRows(): void {
-    if (this.#host.links.own === META) return;
+    if (this.#host.links.own === META_SHARD) return;
     const { open, transaction } = this.#ending();
     const { reading, writing } = open.rows;
     transaction.showRows(reading, writing);
     if (open.claimsAll === true) reading.deleteRange(allDocumentRows.start, allDocumentRows.end);
   }
 
-  async #claim(open: OpenTransaction, footprint: Footprint): Promise<void> {
+  async #claim(open: OpenTransaction, footprint: TransactionFootprint): Promise<void> {
     this.#stillOpen(open);
     open.claim ??= this.#host.held.claim(footprint);
     await open.claim.granted;

@@ -2,9 +2,9 @@
  * Keeps this shard's branches for the clients of all processes, and serves the calls that
  * coordinators make to them.
  */
-import type { Service } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
 import type { Key } from "../../base/key.ts";
-import { byProcess } from "../../cluster/links.ts";
+import { createPerShard } from "../../cluster/links.ts";
 import { namespaceIn } from "../../engine/keys/assumed-namespace.ts";
 import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
@@ -73,7 +73,7 @@ export interface BranchCalls {
 }
 
 export class Branches {
-  readonly service: Service<BranchCalls>;
+  readonly service: LinkService<BranchCalls>;
   readonly #host: BranchHost;
   /** The branches, by process and client. */
   readonly #all: Map<number, Branch>[];
@@ -86,7 +86,7 @@ export class Branches {
   constructor(host: BranchHost) {
     this.#host = host;
     const { links, prepared, routes } = host;
-    this.#all = byProcess(() => new Map());
+    this.#all = createPerShard(() => new Map());
     this.service = links.offer<BranchCalls>("branch", {
       begin: (from, client, request) => this.of(from, client).begin(request),
       keepAlive: (from, client) => this.find(from, client)?.keepAlive(),

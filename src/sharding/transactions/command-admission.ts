@@ -125,9 +125,9 @@ export class CommandAdmission {
   }
 
   /**
-   * Performs the checks of admit() for a command in a script, which cannot wait. Throws RowsLocked
-   * if a key is locked, and UNAVAILABLE if a key may still be on its former shard. The `admitted`
-   * keys were already fetched.
+   * Performs the checks of admit() for a command in a script, which cannot wait. Throws
+   * RowsLockedError if a key is locked, and UNAVAILABLE if a key may still be on its former shard.
+   * The `admitted` keys were already fetched.
    */
   require(need: KeyNeed, admitted: readonly Key[]): void {
     const { keys, entries, isWrite } = need;

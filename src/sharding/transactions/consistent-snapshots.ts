@@ -12,12 +12,12 @@
  */
 import { must } from "../../base/assert.ts";
 import { pushTo } from "../../base/maps.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { decisionKind, preparedKind } from "../../engine/layout/rows.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import { isBug } from "../../shard/operation.ts";
+import { isInternalError } from "../../shard/operation.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
 import { processGone, voided } from "../links/own-shard.ts";
 import type { BranchHost } from "./branch.ts";
@@ -57,11 +57,12 @@ type Host = Pick<BranchHost, "shard" | "links" | "clock" | "keys" | "open" | "pr
 
 export class ConsistentSnapshots {
   /**
-   * Delays the acknowledgement of writes while a round takes its snapshots. See Spread.copying().
+   * Delays the acknowledgement of writes while a round takes its snapshots. See
+   * CrossShardHooks.copying().
    */
   delay: (() => Promise<void>) | undefined;
   readonly #host: Host;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   readonly #parts = new Map<number, Part>();
   readonly #trials = new Trials();
   #resume = (): void => {};
@@ -82,7 +83,7 @@ export class ConsistentSnapshots {
     host.links.onDown((shard) => {
       // The delay is left to time out, because the meta shard may not have noticed the lost link
       // and may still rely on it.
-      if (shard === META) for (const round of this.#parts.keys()) this.#end(round);
+      if (shard === META_SHARD) for (const round of this.#parts.keys()) this.#end(round);
     });
   }
 
@@ -91,7 +92,7 @@ export class ConsistentSnapshots {
    * Returns false if a shard is down or too slow, in which case the snapshots may be inconsistent.
    */
   async align(id: string, shards: readonly number[]): Promise<boolean> {
-    const aligned = await this.#service.call(META, "join", id).catch(noShards);
+    const aligned = await this.#service.call(META_SHARD, "join", id).catch(noShards);
     return shards.every((shard) => aligned.includes(shard));
   }
 
@@ -116,7 +117,7 @@ export class ConsistentSnapshots {
   }
 
   get #linked(): readonly number[] {
-    return [META, ...this.#host.links.others];
+    return [META_SHARD, ...this.#host.links.others];
   }
 
   async #takeAll(round: number, ids: readonly string[]): Promise<Taken> {
@@ -209,6 +210,6 @@ export class ConsistentSnapshots {
 }
 
 function noShards(error: unknown): readonly number[] {
-  if (isBug(error)) throw error;
+  if (isInternalError(error)) throw error;
   return [];
 }

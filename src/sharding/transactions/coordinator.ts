@@ -8,13 +8,13 @@ import { toCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { orUndefined } from "../../base/or-undefined.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
-import type { CommitPlace } from "../../shard/interactive-host.ts";
+import type { CommitPosition } from "../../shard/interactive-host.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { StoredArea } from "../../shard/turns.ts";
+import type { StoredKeyRangeSet } from "../../shard/turns.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
@@ -69,7 +69,7 @@ export interface LockOptions extends Pick<BeginRequest, "purpose"> {
    */
   readonly claimed?: readonly number[];
   /** The names to claim on each shard. See BeginRequest.names. */
-  readonly names?: ReadonlyMap<number, StoredArea>;
+  readonly names?: ReadonlyMap<number, StoredKeyRangeSet>;
 }
 
 export class Coordinator implements Transactions {
@@ -78,7 +78,7 @@ export class Coordinator implements Transactions {
   /** The client's branch on the local shard. */
   readonly branch: Branch;
   readonly #host: CoordinatorHost;
-  readonly #service: Service<BranchCalls>;
+  readonly #service: LinkService<BranchCalls>;
   /** The shards on which the client may have a branch. */
   readonly #reached = new Set<number>();
   #open: CrossShardTransaction | undefined;
@@ -251,8 +251,8 @@ export class Coordinator implements Transactions {
     await this.#orRollBack(open, async () => {
       for (const shard of shards) await this.#host.links.whenUp(shard);
       for (const shard of shards) {
-        const claimsAll = shard !== META && claimed.includes(shard);
-        const isExclusive = holdsMeta && (shard === META || claimsAll);
+        const claimsAll = shard !== META_SHARD && claimed.includes(shard);
+        const isExclusive = holdsMeta && (shard === META_SHARD || claimsAll);
         const how = { lock: locks.get(shard), purpose, isExclusive, names: names?.get(shard) };
         hasChanged ||= await this.#beginOn(open, shard, { ...how, claimsAll });
         if (hasChanged) return;
@@ -299,8 +299,8 @@ export class Coordinator implements Transactions {
 
   /** Makes the commit fail unless the namespaces get the assumed ids. See BranchCalls.assume(). */
   async assume(namespaces: readonly AssumedNamespace[]): Promise<void> {
-    this.use(META, true);
-    await this.#service.call(META, "assume", this.client, namespaces);
+    this.use(META_SHARD, true);
+    await this.#service.call(META_SHARD, "assume", this.client, namespaces);
   }
 
   /** Makes `shard` fetch those of the keys that are still on their former shards. */
@@ -323,7 +323,7 @@ export class Coordinator implements Transactions {
     await this.#service.call(shard, "watch", this.client, request);
   }
 
-  async commit(_own: InteractiveTransaction, token?: Key): Promise<CommitPlace | undefined> {
+  async commit(_own: InteractiveTransaction, token?: Key): Promise<CommitPosition | undefined> {
     return (await this.end(token)).place;
   }
 
@@ -343,7 +343,7 @@ export class Coordinator implements Transactions {
       const { transaction } = this.branch.session;
       if (this.failure !== undefined) throw this.failure;
       if (transaction?.hasWrites === true) this.use(own, true);
-      if (token !== undefined && open.hasWrites) this.use(META, true);
+      if (token !== undefined && open.hasWrites) this.use(META_SHARD, true);
       const committed = await open.commit(token);
       for (const hook of open.hooks) hook();
       // The session may still depend on writes of this shard that are no part of the transaction.
@@ -364,8 +364,8 @@ export class Coordinator implements Transactions {
   }
 
   async outcomeOf(token: Key): Promise<CommitOutcome> {
-    await this.#host.links.whenUp(META);
-    return { stamp: await this.#service.call(META, "stampOf", token) };
+    await this.#host.links.whenUp(META_SHARD);
+    return { stamp: await this.#service.call(META_SHARD, "stampOf", token) };
   }
 
   /** Closes the client's branches on all shards, which rolls back any open transaction. */

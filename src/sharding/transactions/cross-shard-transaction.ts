@@ -17,10 +17,10 @@
 import { assert } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { shardDown } from "../../cluster/links.ts";
-import type { Service } from "../../cluster/links.ts";
-import { META } from "../../cluster/slot-map.ts";
-import { isBug } from "../../shard/operation.ts";
+import { shardDownError } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
+import { META_SHARD } from "../../cluster/slot-map.ts";
+import { isInternalError } from "../../shard/operation.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import type { BeginRequest, ClaimedStamp, Committed } from "./branch-messages.ts";
 import type { BranchCalls, Branches } from "./branches.ts";
@@ -66,7 +66,7 @@ export class CrossShardTransaction {
   readonly hooks: (() => void)[] = [];
   deferred: Deferred | undefined;
   readonly #host: Host;
-  readonly #service: Service<BranchCalls>;
+  readonly #service: LinkService<BranchCalls>;
   readonly #client: number;
   readonly #conflictShards: Set<number>;
   #keptAliveAt: number;
@@ -86,7 +86,7 @@ export class CrossShardTransaction {
   /** Begins the branch on a shard. For an EXEC, it returns whether a watched key has changed. */
   beginOn(shard: number, how: BeginOptions): Promise<boolean> {
     const link = this.#host.links.to(shard);
-    if (link === undefined) throw shardDown(shard);
+    if (link === undefined) throw shardDownError(shard);
     this.links.set(shard, link);
     const request = { ...how, id: this.id, version: this.map.version };
     return this.#service.call(shard, "begin", this.#client, request);
@@ -138,7 +138,7 @@ export class CrossShardTransaction {
   /** `shards` must be in descending order. */
   async #commitOn(shards: number[], token: Key | undefined): Promise<Committed> {
     const commit = (shard: number, among?: "writers" | "readers", stamp?: ClaimedStamp) => {
-      const request = { token: shard === META ? token : undefined, among, stamp };
+      const request = { token: shard === META_SHARD ? token : undefined, among, stamp };
       return this.#endBranch(shard, this.#service.call(shard, "commit", this.#client, request));
     };
     if (!this.hasWrites && this.isAligned) return this.#endReading(shards);
@@ -150,7 +150,10 @@ export class CrossShardTransaction {
       await Promise.all(checks).catch((error: unknown) => Promise.reject(notDone(error)));
       return { place: undefined, results: [] };
     }
-    assert(token === undefined || decider === META, "A token must be stored with the decision");
+    assert(
+      token === undefined || decider === META_SHARD,
+      "A token must be stored with the decision",
+    );
     const finish = (isCommitted: boolean | undefined) => this.#finish(shards, isCommitted);
     const stamp = await this.#prepare(shards, decider).catch(async (error: unknown) => {
       await finish(false);
@@ -184,7 +187,7 @@ export class CrossShardTransaction {
   async #finish(shards: readonly number[], isCommitted: boolean | undefined) {
     const calls = shards.map((shard) => this.#service.call(shard, "finish", this.id, isCommitted));
     for (const outcome of await Promise.allSettled(calls)) {
-      if (outcome.status === "rejected" && isBug(outcome.reason)) throw outcome.reason;
+      if (outcome.status === "rejected" && isInternalError(outcome.reason)) throw outcome.reason;
     }
   }
 

@@ -7,7 +7,7 @@
  * for many rows at once.
  */
 import { must } from "../../base/assert.ts";
-import type { Service } from "../../cluster/links.ts";
+import type { LinkService } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import { decisionKind, noBytes, rowsOf } from "../../engine/layout/rows.ts";
@@ -30,7 +30,7 @@ export interface DecisionsHost {
 
 export class Decisions {
   readonly #own: OwnShard;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   #isSweeping = false;
 
   constructor(own: OwnShard, host: DecisionsHost) {

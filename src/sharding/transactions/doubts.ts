@@ -5,7 +5,7 @@
  * shard.
  */
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import type { Footprint } from "../../shard/turns.ts";
+import type { TransactionFootprint } from "../../shard/turns.ts";
 import type { OwnShard } from "../links/own-shard.ts";
 import { conflicts } from "./held-rows.ts";
 import type { LockRequest } from "./key-locks.ts";
@@ -16,7 +16,7 @@ import type { Prepared } from "./prepared.ts";
 export class Doubts {
   readonly #prepared: Prepared;
   readonly #locks: readonly LockRequest[];
-  readonly #held: readonly Footprint[];
+  readonly #held: readonly TransactionFootprint[];
   readonly #preparedCount: number;
   readonly #index: number;
 
@@ -29,7 +29,7 @@ export class Doubts {
   }
 
   /** Returns whether the transaction may have read rows that a prepared transaction writes. */
-  concern(transaction: InteractiveTransaction, rows: Footprint): boolean {
+  concern(transaction: InteractiveTransaction, rows: TransactionFootprint): boolean {
     // A transaction that has waited for retry priority, or runs long, has a snapshot that is newer
     // than the recorded locks.
     const hasMovedOn = transaction.readVersion > this.#index;

@@ -10,16 +10,16 @@ import type { CronosError } from "../../base/errors.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Operation } from "../../shard/operation.ts";
-import { RowsLocked } from "../../shard/spread.ts";
-import { everything } from "../../shard/turns.ts";
-import type { Footprint } from "../../shard/turns.ts";
+import { RowsLockedError } from "../../shard/spread.ts";
+import { exclusiveFootprint } from "../../shard/turns.ts";
+import type { TransactionFootprint } from "../../shard/turns.ts";
 import { RowFootprint } from "./row-footprint.ts";
 
 /** The timeout of a claim. It equals the time that a call waits for a shard that is down. */
 const WAIT_MS_MAX = 10_000;
 
 export interface Hold {
-  readonly footprint: Footprint;
+  readonly footprint: TransactionFootprint;
   /** Releases the rows. Calling it again has no effect. */
   readonly release: () => void;
 }
@@ -33,7 +33,7 @@ export interface Claim extends Hold {
 }
 
 interface Waiter {
-  readonly footprint: Footprint;
+  readonly footprint: TransactionFootprint;
   /** Ends the wait. It is undefined once the claim is granted. */
   end: ((error?: CronosError) => void) | undefined;
 }
@@ -56,24 +56,24 @@ export class HeldRows {
 
   /** Whether nothing is prepared and no claim on specific rows is granted. */
   get isIdle(): boolean {
-    return this.isEmpty && (this.#claims.size === 0 || !this.isClaimed(everything));
+    return this.isEmpty && (this.#claims.size === 0 || !this.isClaimed(exclusiveFootprint));
   }
 
   /** Returns whether another granted claim on specific rows conflicts with `own`. */
-  isClaimed(own: Footprint): boolean {
+  isClaimed(own: TransactionFootprint): boolean {
     for (const { footprint, end } of this.#claims) {
-      const isOther = end === undefined && footprint !== own && footprint !== everything;
+      const isOther = end === undefined && footprint !== own && footprint !== exclusiveFootprint;
       if (isOther && conflicts(footprint, own)) return true;
     }
     return false;
   }
 
-  get footprints(): readonly Footprint[] {
+  get footprints(): readonly TransactionFootprint[] {
     return Array.from(this.#holds, ({ footprint }) => footprint);
   }
 
   /** Holds the rows of a transaction that has just been prepared. */
-  hold(footprint: Footprint): Hold {
+  hold(footprint: TransactionFootprint): Hold {
     const hold = { footprint, release: () => void (this.#holds.delete(hold) && this.#grant()) };
     this.#holds.add(hold);
     return hold;
@@ -92,14 +92,14 @@ export class HeldRows {
     }
   }
 
-  isFree(footprint: Footprint): boolean {
+  isFree(footprint: TransactionFootprint): boolean {
     if (this.#isUnchecked) return true;
     for (const hold of this.#holds) if (conflicts(hold.footprint, footprint)) return false;
     return true;
   }
 
   /** Queues a claim on the rows. While it is granted, no conflicting transaction can prepare. */
-  claim(footprint: Footprint): Claim {
+  claim(footprint: TransactionFootprint): Claim {
     const waiter: Waiter = { footprint, end: undefined };
     const release = (): void => {
       waiter.end?.(undecided());
@@ -124,11 +124,11 @@ export class HeldRows {
    * Runs a read or write outside of a transaction once its rows are free, which is usually
    * immediately.
    */
-  whenFree<T>(footprint: Footprint, run: () => T): T | Promise<Awaited<T>> {
+  whenFree<T>(footprint: TransactionFootprint, run: () => T): T | Promise<Awaited<T>> {
     return this.isFree(footprint) ? run() : this.#inTurn(footprint, run);
   }
 
-  /** Throws RowsLocked if the operation writes rows that are held. */
+  /** Throws RowsLockedError if the operation writes rows that are held. */
   check(operation: Operation): void {
     if (this.isEmpty) return;
     const footprint = new RowFootprint();
@@ -136,9 +136,9 @@ export class HeldRows {
     if (!footprint.isEmpty) this.require(footprint);
   }
 
-  /** Throws RowsLocked unless the rows are free. It is for operations, which cannot wait. */
-  require(footprint: Footprint): void {
-    if (!this.isFree(footprint)) throw new RowsLocked((run) => this.#inTurn(footprint, run));
+  /** Throws RowsLockedError unless the rows are free. It is for operations, which cannot wait. */
+  require(footprint: TransactionFootprint): void {
+    if (!this.isFree(footprint)) throw new RowsLockedError((run) => this.#inTurn(footprint, run));
   }
 
   /** Rejects all waiting claims, so that background work cannot keep the database from closing. */
@@ -148,7 +148,7 @@ export class HeldRows {
     this.#claims.clear();
   }
 
-  async #inTurn<T>(footprint: Footprint, run: () => T): Promise<Awaited<T>> {
+  async #inTurn<T>(footprint: TransactionFootprint, run: () => T): Promise<Awaited<T>> {
     const { granted, release } = this.claim(footprint);
     await granted;
     // Release in a later tick, because a caller may use this only to wait, and retry its write
@@ -170,7 +170,7 @@ export class HeldRows {
   }
 }
 
-export function conflicts(a: Footprint, b: Footprint): boolean {
+export function conflicts(a: TransactionFootprint, b: TransactionFootprint): boolean {
   return a.writes.overlaps(b.writes) || a.writes.overlaps(b.reads) || b.writes.overlaps(a.reads);
 }
 

@@ -11,7 +11,7 @@ import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
 import type { Operation } from "../../shard/operation.ts";
-import { RowsLocked } from "../../shard/spread.ts";
+import { RowsLockedError } from "../../shard/spread.ts";
 import { LockNames } from "./lock-names.ts";
 
 export interface LockRequest {
@@ -146,7 +146,7 @@ export class KeyLocks {
     }
   }
 
-  /** Throws RowsLocked if the operation writes keys that another transaction has locked. */
+  /** Throws RowsLockedError if the operation writes keys that another transaction has locked. */
   check(operation: Operation): void {
     if (this.isEmpty) return;
     const written = new LockNames();
@@ -154,10 +154,10 @@ export class KeyLocks {
     this.require({ names: written.names && [...written.names], isWrite: true });
   }
 
-  /** Throws RowsLocked unless the keys are free. It is for operations, which cannot wait. */
+  /** Throws RowsLockedError unless the keys are free. It is for operations, which cannot wait. */
   require(request: LockRequest): void {
     if (request.names?.length === 0 || this.isFree(request)) return;
-    throw new RowsLocked((run) => this.inTurn(request, run));
+    throw new RowsLockedError((run) => this.inTurn(request, run));
   }
 
   #earlier(request: LockRequest): Set<Entry> {

@@ -11,7 +11,7 @@
 import { assert, must } from "../../base/assert.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Operation } from "../../shard/operation.ts";
-import type { Finishers } from "../../shard/spread.ts";
+import type { FinishHandlers } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { Decisions } from "./decisions.ts";
 import type { Hold } from "./held-rows.ts";
@@ -40,7 +40,7 @@ export interface Promised {
  * mutations.
  */
 export interface PreparedModels {
-  readonly finishers: Finishers;
+  readonly finishers: FinishHandlers;
   /**
    * Called when a recovered transaction that held rows commits, in place of the hooks that were
    * lost in the restart.
@@ -64,7 +64,7 @@ interface Entry extends Promised {
 export class Prepared {
   /** The number of transactions that this process has prepared or recovered. */
   count = 0;
-  readonly finishers: Finishers;
+  readonly finishers: FinishHandlers;
   readonly #own: OwnShard;
   readonly #decisions: Decisions;
   readonly #entries = new Map<string, Entry>();

@@ -6,24 +6,24 @@ import {
   documentsPrefix,
   rangeOf,
 } from "../../models/documents/rows.ts";
-import { Area } from "../../shard/turns.ts";
-import type { Footprint, StoredArea } from "../../shard/turns.ts";
+import { KeyRangeSet } from "../../shard/turns.ts";
+import type { TransactionFootprint, StoredKeyRangeSet } from "../../shard/turns.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
 
 export const allDocumentRows = rangeOf(documentsPrefix);
 
 export interface StoredFootprint {
-  readonly reads: StoredArea;
-  readonly writes: StoredArea;
+  readonly reads: StoredKeyRangeSet;
+  readonly writes: StoredKeyRangeSet;
 }
 
-export class RowFootprint implements Footprint {
-  readonly reads: Area;
-  readonly writes: Area;
+export class RowFootprint implements TransactionFootprint {
+  readonly reads: KeyRangeSet;
+  readonly writes: KeyRangeSet;
 
   constructor(stored?: Partial<StoredFootprint>) {
-    this.reads = new Area(stored?.reads);
-    this.writes = new Area(stored?.writes);
+    this.reads = new KeyRangeSet(stored?.reads);
+    this.writes = new KeyRangeSet(stored?.writes);
   }
 
   get isEmpty(): boolean {
@@ -50,7 +50,7 @@ export class RowFootprint implements Footprint {
   }
 }
 
-function documentRows(area: Area, onFigures: (bucketId: number) => void): WriteSink {
+function documentRows(area: KeyRangeSet, onFigures: (bucketId: number) => void): WriteSink {
   const add = (row: Key): void => {
     const bucketId = bucketOfFigures(row);
     if (bucketId !== undefined) onFigures(bucketId);

@@ -13,7 +13,7 @@ import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { openEnvironment, readMeta } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
-import { decodeMeta, metaBytes } from "./lmdb-file.ts";
+import { decodeMetaPage, metaPageBytes } from "./lmdb-file.ts";
 import type { LmdbMeta } from "./lmdb-file.ts";
 
 /**
@@ -123,9 +123,9 @@ async function newestCommit(file: DiskFile): Promise<Commit> {
 }
 
 async function metaAt(file: DiskFile, position: number): Promise<Commit> {
-  const bytes = Buffer.alloc(metaBytes);
+  const bytes = Buffer.alloc(metaPageBytes);
   await file.read(bytes, position);
-  const meta = decodeMeta(bytes);
+  const meta = decodeMetaPage(bytes);
   if (meta !== undefined) return { meta, bytes };
   throw new CronosError("CORRUPTION", `Base tree ${file.path} is damaged: it has no LMDB header`, {
     details: { file: file.path },

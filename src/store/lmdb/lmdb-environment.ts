@@ -23,11 +23,11 @@ import type { Database, RootDatabase, RootDatabaseOptions } from "lmdb";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { checkFreeDescriptors } from "../../ports/open-files.ts";
-import type { NameDamage } from "../name-damage.ts";
-import { isAlmostFull, lmdbError } from "./lmdb-errors.ts";
-import { checkFile, syncDirectory } from "./lmdb-file.ts";
+import type { DamageNamer } from "../name-damage.ts";
+import { isDiskAlmostFull, lmdbError } from "./lmdb-errors.ts";
+import { checkLmdbFile, syncDirectory } from "./lmdb-file.ts";
 import { mapBytesFor } from "./map-size.ts";
-import { latin1Keys, RowCodec } from "./row-codec.ts";
+import { latin1KeyEncoder, RowCodec } from "./row-codec.ts";
 
 /**
  * An LMDB database whose reads return only a value's stored size. The value is then taken from the
@@ -44,7 +44,7 @@ const readersMax = 4096;
  * The maximum number of commits that snapshots may pin, each of which takes a reader slot. The
  * remaining slots are for other reads and for writes.
  */
-export const pinsMax = readersMax - 64;
+export const pinnedCommitsMax = readersMax - 64;
 
 /**
  * The number of free file descriptors required for opening. LMDB opens three files, and lmdb-js
@@ -70,7 +70,7 @@ export interface LmdbEnvironment {
 
 export interface EnvironmentOptions {
   readonly readOnly?: boolean;
-  readonly nameDamage?: NameDamage | undefined;
+  readonly nameDamage?: DamageNamer | undefined;
   /** The initial size of the memory map. The default is proportional to the file's size. */
   readonly mapBytes?: number;
 }
@@ -83,7 +83,7 @@ export function openEnvironment(
   const file = join(directory, "base.mdb");
   const { readOnly = false } = options;
   try {
-    const state = checkFile(file, readOnly);
+    const state = checkLmdbFile(file, readOnly);
     if (readOnly && state === "missing") {
       throw new CronosError("NOT_FOUND", `Cannot open the base tree ${file}: there is none`);
     }
@@ -105,7 +105,7 @@ export function openEnvironment(
     };
     checkFreeDescriptors(descriptorsMin, `Cannot open the base tree ${file}`);
     const root = open(rootSettings);
-    const settings: RootDatabaseOptions = { keyEncoder: latin1Keys, encoder: codec };
+    const settings: RootDatabaseOptions = { keyEncoder: latin1KeyEncoder, encoder: codec };
     const rows = root.openDB<Buffer | number, Key>({ ...settings, name: "rows" });
     const meta = root.openDB<Buffer | number, Key>({ ...settings, name: "meta" });
     const environment = { file, root, codec, rows, meta };
@@ -142,6 +142,6 @@ function checkFormat(environment: LmdbEnvironment, readOnly: boolean): void {
     );
   }
   // On a full disk, the format upgrade is postponed until the next start.
-  if (readOnly || (found === formatBefore && isAlmostFull(file))) return;
+  if (readOnly || (found === formatBefore && isDiskAlmostFull(file))) return;
   root.transactionSync(() => putMeta(environment, "format", formatVersion));
 }

@@ -31,7 +31,7 @@ const ioErrorCode = 5;
 export function lmdbError(thrown: unknown, what: string, file: string): CronosError {
   if (thrown instanceof CronosError) return thrown;
   const code = numericCode(thrown);
-  const isFull = code === ioErrorCode && isAlmostFull(file);
+  const isFull = code === ioErrorCode && isDiskAlmostFull(file);
   const message = isError(thrown) ? thrown.message : String(thrown);
   return new CronosError(
     isFull ? "DISK_FULL" : (codes.get(code) ?? "IO"),
@@ -57,11 +57,11 @@ function numericCode(thrown: unknown): number {
 }
 
 /** Returns whether the disk that holds `file` has almost no free space. */
-export function isAlmostFull(file: string): boolean {
-  return freeBytesBeside(file) < freeBytesAlmostFull;
+export function isDiskAlmostFull(file: string): boolean {
+  return diskFreeBytes(file) < freeBytesAlmostFull;
 }
 
-export function freeBytesBeside(file: string): number {
+export function diskFreeBytes(file: string): number {
   const { bavail, bsize } = statfsSync(dirname(file));
   return bavail * bsize;
 }

@@ -6,7 +6,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
-import { checkFile } from "./lmdb-file.ts";
+import { checkLmdbFile } from "./lmdb-file.ts";
 import { openLmdbTree } from "./lmdb-tree.ts";
 
 /** Creates and closes a tree with 200 rows, some of them large enough for overflow pages. */
@@ -25,14 +25,14 @@ async function treeFile(context: TestContext): Promise<{ directory: string; file
   return { directory, file: join(directory, "base.mdb") };
 }
 
-test("checkFile() distinguishes a file that LMDB wrote from a missing file", async (context) => {
+test("checkLmdbFile() distinguishes a file that LMDB wrote from a missing file", async (context) => {
   const { directory, file } = await treeFile(context);
-  assert.equal(checkFile(file, false), "present");
-  assert.equal(checkFile(file, true), "present");
-  assert.equal(checkFile(join(directory, "other.mdb"), false), "missing");
+  assert.equal(checkLmdbFile(file, false), "present");
+  assert.equal(checkLmdbFile(file, true), "present");
+  assert.equal(checkLmdbFile(join(directory, "other.mdb"), false), "missing");
 });
 
-test("checkFile() reports either damaged meta page as CORRUPTION", async (context) => {
+test("checkLmdbFile() reports either damaged meta page as CORRUPTION", async (context) => {
   const { directory, file } = await treeFile(context);
   const sound = await readFile(file);
   for (const at of [24, 28, 48, 4096 + 24, 4096 + 28]) {
@@ -42,12 +42,12 @@ test("checkFile() reports either damaged meta page as CORRUPTION", async (contex
     const isNamed = (error: unknown): boolean => {
       return isCronosError(error, "CORRUPTION") && error.message.includes(file);
     };
-    assert.throws(() => checkFile(file, true), isNamed);
+    assert.throws(() => checkLmdbFile(file, true), isNamed);
     assert.throws(() => openLmdbTree(directory), isNamed);
   }
 });
 
-test("checkFile() removes a file that was never finished", async (context) => {
+test("checkLmdbFile() removes a file that was never finished", async (context) => {
   const { directory, file } = await treeFile(context);
   for (const size of [0, 100, 8192]) {
     await writeFile(file, Buffer.alloc(size));
@@ -83,7 +83,7 @@ test("pages that LMDB counts but never wrote are not reported as damage", async 
     bytes.writeBigUInt64LE(bytes.readBigUInt64LE(meta + 144) + 3n, meta + 144);
   }
   await writeFile(file, bytes);
-  assert.equal(checkFile(file, true), "present");
+  assert.equal(checkLmdbFile(file, true), "present");
   assert.equal((await stat(file)).size, bytes.length);
   assert.deepEqual(await readRows(directory), rowsBefore);
   assert.ok((await stat(file)).size > bytes.length);
@@ -97,7 +97,7 @@ const pageBytes = 4096;
 function isRefused(file: string, size: number, whole: number): boolean {
   const errors = [true, false].map((readOnly) => {
     try {
-      checkFile(file, readOnly);
+      checkLmdbFile(file, readOnly);
       return "";
     } catch (error) {
       return toCronosError(error).message;

@@ -26,19 +26,19 @@ import { open } from "node:fs/promises";
 import { CronosError } from "../../base/errors.ts";
 import { incompleteError } from "../../base/incomplete.ts";
 import { currentPlatform } from "../../ports/platform.ts";
-import { namesMissingPage } from "./lmdb-pages.ts";
+import { refersToMissingPage } from "./lmdb-pages.ts";
 
 const magic = 0xbeefc0de;
 const dataVersion = 2;
-export const metaBytes = 160;
+export const metaPageBytes = 160;
 /** A file of up to two pages of 4 KiB, LMDB's two meta pages, holds no rows. */
 const emptyFileBytesMax = 8192;
 /** The range of page sizes that LMDB accepts. */
 const pageBytesMin = 256;
 const pageBytesMax = 65_536;
 
-/** The result of checkFile(). A file whose creation was never completed counts as "missing". */
-export type FileState = "missing" | "present";
+/** The result of checkLmdbFile(). A file whose creation was never completed counts as "missing". */
+export type LmdbFileState = "missing" | "present";
 
 /**
  * Throws CORRUPTION if the file is damaged, or lacks pages that are in use. Unless `readOnly` is
@@ -46,7 +46,7 @@ export type FileState = "missing" | "present";
  * was being created during a power failure, and is removed. A file that lacks only unused pages is
  * extended.
  */
-export function checkFile(file: string, readOnly: boolean): FileState {
+export function checkLmdbFile(file: string, readOnly: boolean): LmdbFileState {
   if (!existsSync(file)) return "missing";
   const descriptor = openSync(file, readOnly ? "r" : "r+");
   let isUnfinished: boolean;
@@ -57,7 +57,7 @@ export function checkFile(file: string, readOnly: boolean): FileState {
     if (newest === undefined && !isUnfinished) throw damaged(file, "it has no LMDB header");
     const needed = newest === undefined ? 0 : (newest.lastPage + 1) * newest.pageBytes;
     if (newest !== undefined && needed > size) {
-      if (isCut(descriptor, size, newest)) {
+      if (isTruncated(descriptor, size, newest)) {
         const state = `Cannot open the base tree ${file}: it has ${size} bytes of ${needed}`;
         throw incompleteError(state, file);
       }
@@ -90,9 +90,9 @@ export async function syncLastCommit(file: string): Promise<void> {
 }
 
 /** Whether the newest commit uses pages that a file of `size` bytes does not have. */
-function isCut(descriptor: number, size: number, { pageBytes, roots }: LmdbMeta): boolean {
+function isTruncated(descriptor: number, size: number, { pageBytes, roots }: LmdbMeta): boolean {
   const file = { descriptor, pageBytes, pages: Math.floor(size / pageBytes) };
-  return roots.some((root) => namesMissingPage(file, root));
+  return roots.some((root) => refersToMissingPage(file, root));
 }
 
 /** Returns the meta page of the newest commit, or undefined if either meta page is damaged. */
@@ -112,13 +112,13 @@ export interface LmdbMeta {
 }
 
 function readMeta(descriptor: number, position: number): LmdbMeta | undefined {
-  const bytes = Buffer.alloc(metaBytes);
-  if (readSync(descriptor, bytes, 0, metaBytes, position) < metaBytes) return undefined;
-  return decodeMeta(bytes);
+  const bytes = Buffer.alloc(metaPageBytes);
+  if (readSync(descriptor, bytes, 0, metaPageBytes, position) < metaPageBytes) return undefined;
+  return decodeMetaPage(bytes);
 }
 
 /** Returns undefined if the bytes are not a valid meta page. */
-export function decodeMeta(bytes: Buffer): LmdbMeta | undefined {
+export function decodeMetaPage(bytes: Buffer): LmdbMeta | undefined {
   if (bytes.readUInt32LE(24) !== magic || bytes.readUInt32LE(28) !== dataVersion) return undefined;
   const pageBytes = bytes.readUInt32LE(48);
   if (pageBytes < pageBytesMin || pageBytes > pageBytesMax) return undefined;

@@ -3,7 +3,7 @@ import { closeSync, mkdtempSync, openSync, rmSync, writeFileSync } from "node:fs
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { namesMissingPage } from "./lmdb-pages.ts";
+import { refersToMissingPage } from "./lmdb-pages.ts";
 
 const pageBytes = 256;
 const branch = 1;
@@ -63,6 +63,6 @@ for (const [what, pages, root, missing] of cases) {
       rmSync(directory, { recursive: true });
     });
     const file = { descriptor, pageBytes, pages: pages.length };
-    assert.equal(namesMissingPage(file, root), missing);
+    assert.equal(refersToMissingPage(file, root), missing);
   });
 }

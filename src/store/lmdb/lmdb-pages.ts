@@ -31,7 +31,7 @@ export interface PageFile {
 }
 
 /** Returns whether the tree under `root` refers to a page beyond the end of the file. */
-export function namesMissingPage(file: PageFile, root: bigint, depth = 0): boolean {
+export function refersToMissingPage(file: PageFile, root: bigint, depth = 0): boolean {
   // An empty tree has no root: all bits are set.
   if (root === 0xffff_ffff_ffff_ffffn) return false;
   if (root >= file.pages) return true;
@@ -43,20 +43,20 @@ export function namesMissingPage(file: PageFile, root: bigint, depth = 0): boole
   const isBranch = (flags & branchPage) !== 0;
   for (const node of nodesOf(page)) {
     if (isBranch) {
-      if (namesMissingPage(file, BigInt(node.readUIntLE(0, 6)), depth + 1)) return true;
-    } else if (valueNamesMissingPage(file, node, depth)) return true;
+      if (refersToMissingPage(file, BigInt(node.readUIntLE(0, 6)), depth + 1)) return true;
+    } else if (valueRefersToMissingPage(file, node, depth)) return true;
   }
   return false;
 }
 
-function valueNamesMissingPage(file: PageFile, node: Buffer, depth: number): boolean {
+function valueRefersToMissingPage(file: PageFile, node: Buffer, depth: number): boolean {
   const kind = node.readUInt16LE(4);
   const value = node.subarray(nodeBytes + node.readUInt16LE(6));
   if ((kind & valueInPages) !== 0 && value.length >= 24) {
     return value.readBigUInt64LE(0) + value.readBigUInt64LE(16) > file.pages;
   }
   if ((kind & valueIsDatabase) === 0 || value.length < 48) return false;
-  return namesMissingPage(file, value.readBigUInt64LE(40), depth + 1);
+  return refersToMissingPage(file, value.readBigUInt64LE(40), depth + 1);
 }
 
 /**

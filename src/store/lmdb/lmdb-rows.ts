@@ -11,7 +11,7 @@ import { borrowedRow } from "../borrowed-row.ts";
 import { unreadableRow } from "../unreadable-row.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
-import type { Pin } from "./pin.ts";
+import type { PinnedCommit } from "./pin.ts";
 import type { RowCodec } from "./row-codec.ts";
 
 interface Span {
@@ -20,7 +20,7 @@ interface Span {
 }
 
 /** `pin` selects the commit to read. The default is the newest commit. */
-type ScanOptions = RangeOptions & { readonly pin?: Pin };
+type ScanOptions = RangeOptions & { readonly pin?: PinnedCommit };
 
 const finished: IteratorResult<Row, undefined> = { done: true, value: undefined };
 
@@ -31,7 +31,7 @@ export class LmdbRows implements IterableIterator<Row> {
   readonly #entries: Iterator<{ readonly key: Key; readonly value: Buffer | number }>;
   readonly #codec: RowCodec;
   readonly #file: string;
-  readonly #pin: Pin | undefined;
+  readonly #pin: PinnedCommit | undefined;
   readonly #borrows: boolean;
 
   constructor(environment: LmdbEnvironment, span: Span, options: ScanOptions) {

@@ -2,7 +2,7 @@
 import { assert } from "../../base/assert.ts";
 import type { BaseTreeStats } from "../base-tree.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
-import type { MapUse } from "./map-size.ts";
+import type { MemoryMapUsage } from "./map-size.ts";
 
 export function readStats({ rows }: LmdbEnvironment): BaseTreeStats {
   const stats: object = rows.getStats();
@@ -19,7 +19,7 @@ export function readStats({ rows }: LmdbEnvironment): BaseTreeStats {
   };
 }
 
-export function readMapUse({ rows }: LmdbEnvironment): MapUse {
+export function readMapUsage({ rows }: LmdbEnvironment): MemoryMapUsage {
   const stats: object = rows.getStats();
   const usedBytes = (numberOf(stats, "lastPageNumber") + 1) * numberOf(stats, "pageSize");
   return { mapBytes: numberOf(stats, "mapSize"), usedBytes };
@@ -29,7 +29,7 @@ export function readMapUse({ rows }: LmdbEnvironment): MapUse {
  * Returns a running total of the bytes of pages that commits have replaced. Only differences
  * between two results are meaningful.
  */
-export function pagesReplaced({ rows }: LmdbEnvironment): number {
+export function replacedPageBytes({ rows }: LmdbEnvironment): number {
   const stats: object = rows.getStats();
   const free: unknown = Reflect.get(stats, "free");
   assert(typeof free === "object" && free !== null, "LMDB must tell about its free pages");

@@ -30,22 +30,22 @@ import type {
   BaseTree,
   BaseTreeStats,
   Mutation,
-  Pace,
+  FlushPace,
   RangeOptions,
   Row,
   TreeSnapshot,
 } from "../base-tree.ts";
-import type { Span } from "../range-tombstones.ts";
-import { openEnvironment, pinsMax, putMeta, readMeta } from "./lmdb-environment.ts";
+import type { KeySpan } from "../range-tombstones.ts";
+import { openEnvironment, pinnedCommitsMax, putMeta, readMeta } from "./lmdb-environment.ts";
 import type { EnvironmentOptions, LmdbEnvironment } from "./lmdb-environment.ts";
-import { commitFailure, freeBytesBeside, lmdbError } from "./lmdb-errors.ts";
+import { commitFailure, diskFreeBytes, lmdbError } from "./lmdb-errors.ts";
 import { syncLastCommit } from "./lmdb-file.ts";
-import { readMapUse, readStats } from "./lmdb-stats.ts";
+import { readMapUsage, readStats } from "./lmdb-stats.ts";
 import { LmdbRows, noRows } from "./lmdb-rows.ts";
-import { checkMapRoom } from "./map-size.ts";
-import { Pin } from "./pin.ts";
+import { checkMapCanGrow } from "./map-size.ts";
+import { PinnedCommit } from "./pin.ts";
 import { ReplacedPages } from "./replaced-pages.ts";
-import type { HeldPages } from "./replaced-pages.ts";
+import type { PinnedPages } from "./replaced-pages.ts";
 import { RowCache } from "./row-cache.ts";
 import { SliceWriter } from "./slice-writer.ts";
 
@@ -82,20 +82,20 @@ export class LmdbTree implements BaseTree {
   #writing: Promise<void> | undefined = undefined;
   #writer: SliceWriter | undefined = undefined;
   /** The pin of the newest commit, while it has holders. */
-  #newestPin: Pin | undefined = undefined;
-  readonly #pins = new Set<Pin>();
+  #newestPin: PinnedCommit | undefined = undefined;
+  readonly #pins = new Set<PinnedCommit>();
   readonly #replaced: ReplacedPages;
   /** The last successful commit, which serves reads after a commit has failed. */
-  #lastCommit: Pin | undefined = undefined;
+  #lastCommit: PinnedCommit | undefined = undefined;
   /**
    * The error that reads throw while the environment is being reopened, or after reopening has
    * failed.
    */
-  #away: CronosError | undefined = undefined;
+  #unavailable: CronosError | undefined = undefined;
   #stats: BaseTreeStats;
   #isClosed = false;
 
-  constructor(open: () => LmdbEnvironment, max = pinsMax) {
+  constructor(open: () => LmdbEnvironment, max = pinnedCommitsMax) {
     this.#open = open;
     this.#pinsMax = max;
     this.#environment = open();
@@ -121,7 +121,11 @@ export class LmdbTree implements BaseTree {
     return this.#range({ start, end }, options);
   }
 
-  async write(mutations: Iterable<Mutation>, appliedIndex: LogIndex, pace?: Pace): Promise<void> {
+  async write(
+    mutations: Iterable<Mutation>,
+    appliedIndex: LogIndex,
+    pace?: FlushPace,
+  ): Promise<void> {
     assert(!this.#isClosed, "Tree must not be written after close()");
     assert(this.#writing === undefined, "Only one write may run at a time");
     this.#writing = this.#write(mutations, appliedIndex, pace);
@@ -148,7 +152,7 @@ export class LmdbTree implements BaseTree {
   }
 
   stats(): BaseTreeStats {
-    const isGood = this.#lastCommit === undefined && this.#away === undefined;
+    const isGood = this.#lastCommit === undefined && this.#unavailable === undefined;
     if (isGood) this.#stats = readStats(this.#environment);
     const reusable = Math.max(0, this.#stats.bytesReusable - this.#replaced.pinnedBytes);
     return { ...this.#stats, bytesReusable: reusable };
@@ -162,7 +166,7 @@ export class LmdbTree implements BaseTree {
     const error = new CronosError("CLOSED", "Database is closed");
     for (const pin of this.#pins) pin.lose(error);
     this.#pins.clear();
-    if (this.#away === undefined) await this.#environment.root.close();
+    if (this.#unavailable === undefined) await this.#environment.root.close();
   }
 
   #get(key: Key, pin = this.#lastCommit): Uint8Array | undefined {
@@ -179,7 +183,7 @@ export class LmdbTree implements BaseTree {
     return typeof size === "number" ? codec.take(key, size) : undefined;
   }
 
-  #range(span: Span, options: RangeOptions, pin = this.#lastCommit): Iterable<Row> {
+  #range(span: KeySpan, options: RangeOptions, pin = this.#lastCommit): Iterable<Row> {
     this.#checkReadable();
     if (span.end !== undefined && span.end <= span.start) return noRows;
     return new LmdbRows(this.#environment, span, pin === undefined ? options : { ...options, pin });
@@ -187,11 +191,15 @@ export class LmdbTree implements BaseTree {
 
   #checkReadable(): void {
     assert(!this.#isClosed, "Tree must not be read after close()");
-    if (this.#away !== undefined) throw this.#away;
+    if (this.#unavailable !== undefined) throw this.#unavailable;
   }
 
-  async #write(mutations: Iterable<Mutation>, appliedIndex: LogIndex, pace?: Pace): Promise<void> {
-    if (this.#lastCommit !== undefined || this.#away !== undefined) await this.#openAnew();
+  async #write(
+    mutations: Iterable<Mutation>,
+    appliedIndex: LogIndex,
+    pace?: FlushPace,
+  ): Promise<void> {
+    if (this.#lastCommit !== undefined || this.#unavailable !== undefined) await this.#reopen();
     // Clear stale reader slots, such as those of a killed backup, which would prevent the reuse of
     // pages.
     this.#environment.root.readerCheck();
@@ -210,7 +218,7 @@ export class LmdbTree implements BaseTree {
     });
   }
 
-  async #openAnew(): Promise<void> {
+  async #reopen(): Promise<void> {
     const { file, root } = this.#environment;
     const state = "a write failed, and it was reopened; retry the read";
     const lost = new CronosError("UNAVAILABLE", `Cannot continue reading ${file}: ${state}`);
@@ -220,22 +228,25 @@ export class LmdbTree implements BaseTree {
     this.#cache.clear();
     this.#lastCommit = undefined;
     this.#newestPin = undefined;
-    if (this.#away === undefined) {
-      this.#away = new CronosError("UNAVAILABLE", `Cannot read ${file}: it is being reopened`);
+    if (this.#unavailable === undefined) {
+      this.#unavailable = new CronosError(
+        "UNAVAILABLE",
+        `Cannot read ${file}: it is being reopened`,
+      );
       await root.close();
     }
     try {
       this.#environment = this.#open();
     } catch (error) {
-      this.#away = toCronosError(error);
+      this.#unavailable = toCronosError(error);
       throw error;
     }
-    this.#away = undefined;
+    this.#unavailable = undefined;
   }
 
   async #commit(batch: () => void): Promise<void> {
     const { rows, file } = this.#environment;
-    checkMapRoom(file, readMapUse(this.#environment));
+    checkMapCanGrow(file, readMapUsage(this.#environment));
     // Pin the current state, because after a failed commit only an existing read transaction works.
     const before = this.#hold();
     try {
@@ -253,22 +264,22 @@ export class LmdbTree implements BaseTree {
     this.#replaced.count(this.#environment);
   }
 
-  #hold(): Pin {
+  #hold(): PinnedCommit {
     this.#newestPin ??= this.#pinNewest();
     this.#newestPin.holders++;
     return this.#newestPin;
   }
 
-  #pinNewest(): Pin {
+  #pinNewest(): PinnedCommit {
     this.#checkReadable();
     const { rows } = this.#environment;
     rows.resetReadTxn();
-    const pin = new Pin(rows.useReadTransaction());
+    const pin = new PinnedCommit(rows.useReadTransaction());
     this.#pins.add(pin);
     return pin;
   }
 
-  #unpin(pin: Pin): void {
+  #unpin(pin: PinnedCommit): void {
     pin.holders--;
     if (pin.holders > 0 || !this.#pins.delete(pin)) return;
     if (this.#newestPin === pin) this.#newestPin = undefined;
@@ -278,23 +289,23 @@ export class LmdbTree implements BaseTree {
 
 function sliceRows(file: string, wanted: number): number {
   if (wanted <= sliceRowsMin) return sliceRowsMin;
-  const fitting = freeBytesBeside(file) / freeBytesPerRow;
+  const fitting = diskFreeBytes(file) / freeBytesPerRow;
   return Math.max(sliceRowsMin, Math.min(wanted, fitting, sliceRowsMax));
 }
 
 /** The functions through which a snapshot uses its tree. */
 interface SnapshotReader {
-  get(key: Key, pin: Pin): Uint8Array | undefined;
-  range(span: Span, options: RangeOptions, pin: Pin): Iterable<Row>;
-  release(pin: Pin): void;
+  get(key: Key, pin: PinnedCommit): Uint8Array | undefined;
+  range(span: KeySpan, options: RangeOptions, pin: PinnedCommit): Iterable<Row>;
+  release(pin: PinnedCommit): void;
 }
 
 class LmdbSnapshot implements TreeSnapshot {
-  #pin: Pin | undefined;
-  readonly #pages: HeldPages;
+  #pin: PinnedCommit | undefined;
+  readonly #pages: PinnedPages;
   readonly #reader: SnapshotReader;
 
-  constructor(pin: Pin, pages: HeldPages, reader: SnapshotReader) {
+  constructor(pin: PinnedCommit, pages: PinnedPages, reader: SnapshotReader) {
     this.#pin = pin;
     this.#pages = pages;
     this.#reader = reader;
@@ -320,7 +331,7 @@ class LmdbSnapshot implements TreeSnapshot {
     this.#reader.release(pin);
   }
 
-  #held(): Pin {
+  #held(): PinnedCommit {
     assert(this.#pin !== undefined, "Snapshot must not be read after its release");
     this.#pin.check();
     return this.#pin;

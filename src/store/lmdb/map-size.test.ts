@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { logIndex } from "../../base/ids.ts";
 import { addressSpace } from "../../ports/address-space.ts";
 import { openLmdbTree } from "./lmdb-tree.ts";
-import { checkMapRoom, mapBytesFor } from "./map-size.ts";
+import { checkMapCanGrow, mapBytesFor } from "./map-size.ts";
 
 const GIB = 2 ** 30;
 const raspberryPi = { limit: 512 * GIB, isAdjustable: false, used: 20 * GIB };
@@ -28,12 +28,12 @@ test("mapBytesFor() is proportional to the file, and throws if the address space
   });
 });
 
-test("checkMapRoom() lets a map grow only if the larger map fits", () => {
+test("checkMapCanGrow() lets a map grow only if the larger map fits", () => {
   const full = { mapBytes: 100 * GIB, usedBytes: 100 * GIB };
-  checkMapRoom("f", full, () => raspberryPi);
+  checkMapCanGrow("f", full, () => raspberryPi);
   const crowded = () => ({ ...raspberryPi, used: 200 * GIB });
-  checkMapRoom("f", { ...full, usedBytes: 99 * GIB }, crowded);
-  assert.throws(() => checkMapRoom("f", full, crowded), { code: "OVERLOADED" });
+  checkMapCanGrow("f", { ...full, usedBytes: 99 * GIB }, crowded);
+  assert.throws(() => checkMapCanGrow("f", full, crowded), { code: "OVERLOADED" });
 });
 
 test("a tree outgrows its map several times while snapshots are read", async (t) => {

@@ -16,13 +16,13 @@ import type { AddressSpace } from "../../ports/address-space.ts";
  * count as resident memory.
  */
 const mapBytesMin = 2 ** 30;
-const roomFactor = 4;
+const headroomFactor = 4;
 /** The amount by which one commit may extend the file, given that a row can have 32 MB. */
 const growthBytesMin = 64 * 1024 * 1024;
 /** Map sizes are rounded up to this unit, because LMDB needs a multiple of the page size. */
 const unitBytes = 1024 * 1024;
 
-export interface MapUse {
+export interface MemoryMapUsage {
   readonly mapBytes: number;
   /** The size of the file up to the last page that was ever used. */
   readonly usedBytes: number;
@@ -31,7 +31,7 @@ export interface MapUse {
 /** Returns the initial map size for `file`. Throws OVERLOADED if the address space is too small. */
 export function mapBytesFor(file: string, space = addressSpace()): number {
   const size = existsSync(file) ? statSync(file).size : 0;
-  const bytes = Math.min(Math.max(mapBytesMin, roomFactor * size), largestMap(space));
+  const bytes = Math.min(Math.max(mapBytesMin, headroomFactor * size), largestMap(space));
   const needed = size + growthBytesMin;
   if (bytes < needed) throw limitError(`Cannot map ${file} into memory`, needed, space);
   return Math.ceil(bytes / unitBytes) * unitBytes;
@@ -41,7 +41,7 @@ export function mapBytesFor(file: string, space = addressSpace()): number {
  * Throws OVERLOADED if the next commit to `file` may need a map that does not fit into the address
  * space.
  */
-export function checkMapRoom(file: string, use: MapUse, readSpace = addressSpace): void {
+export function checkMapCanGrow(file: string, use: MemoryMapUsage, readSpace = addressSpace): void {
   const next = use.usedBytes + growthBytesMin;
   if (next <= use.mapBytes) return;
   const space = readSpace();

@@ -16,7 +16,7 @@ export interface DamagedRow {
  * Returns the original row, whose key may differ from the damaged one, or undefined if more than
  * one byte is wrong.
  */
-export function mendRow({ key, stored }: DamagedRow): { key: Key; value: Buffer } | undefined {
+export function repairRow({ key, stored }: DamagedRow): { key: Key; value: Buffer } | undefined {
   const length = stored.length - rowChecksumBytes;
   if (length < 0) return undefined;
   const bytes = Buffer.concat([stored.subarray(0, length), Buffer.from(key, "latin1")]);

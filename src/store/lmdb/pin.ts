@@ -2,7 +2,7 @@
 import type { Transaction } from "lmdb";
 import type { CronosError } from "../../base/errors.ts";
 
-export class Pin {
+export class PinnedCommit {
   readonly transaction: Transaction;
   holders = 0;
   /** The open scans of this commit, which must be closed before LMDB's file is closed. */

@@ -18,9 +18,9 @@ import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
 import { syncDirectory } from "./lmdb-file.ts";
 import { LmdbRows } from "./lmdb-rows.ts";
-import { readMapUse } from "./lmdb-stats.ts";
-import { checkMapRoom } from "./map-size.ts";
-import { mendRow } from "./mend-row.ts";
+import { readMapUsage } from "./lmdb-stats.ts";
+import { checkMapCanGrow } from "./map-size.ts";
+import { repairRow } from "./mend-row.ts";
 import type { DamagedRow } from "./mend-row.ts";
 
 /** A slice is committed when it reaches either of these limits. */
@@ -51,7 +51,7 @@ async function copyRows(from: string, to: string): Promise<void> {
     try {
       const rows = new LmdbRows(source, { start: "", end: undefined }, {});
       while (copySlice(source, target, rows)) {
-        checkMapRoom(target.file, readMapUse(target));
+        checkMapCanGrow(target.file, readMapUsage(target));
         await new Promise<void>((resolve) => nextTurn(resolve));
       }
       const applied = readMeta(source, "applied");
@@ -101,7 +101,7 @@ function newestStored(source: LmdbEnvironment, key: Key): Buffer | undefined {
  * later.
  */
 function putDamaged({ rows, codec }: LmdbEnvironment, row: DamagedRow): void {
-  const mended = mendRow(row);
+  const mended = repairRow(row);
   const hasOtherKey = mended !== undefined && mended.key !== row.key;
   const { key, stored } = hasOtherKey
     ? { key: mended.key, stored: codec.store(mended.key, mended.value) }

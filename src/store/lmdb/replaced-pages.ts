@@ -2,18 +2,18 @@
  * Counts the bytes of pages that commits replace, and how many of those bytes LMDB cannot reuse
  * because a snapshot still reads an earlier commit.
  */
-import { pagesReplaced } from "./lmdb-stats.ts";
+import { replacedPageBytes } from "./lmdb-stats.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 
 export class ReplacedPages {
   #bytes = 0;
-  /** The previous result of pagesReplaced(). */
+  /** The previous result of replacedPageBytes(). */
   #seen: number;
   /** The pinned commits, oldest first. */
-  readonly #held = new Set<HeldPages>();
+  readonly #held = new Set<PinnedPages>();
 
   constructor(environment: LmdbEnvironment) {
-    this.#seen = pagesReplaced(environment);
+    this.#seen = replacedPageBytes(environment);
   }
 
   /** The total number of bytes replaced so far. */
@@ -23,7 +23,7 @@ export class ReplacedPages {
 
   /** Updates the total. Call this after each commit. */
   count(environment: LmdbEnvironment): void {
-    const seen = pagesReplaced(environment);
+    const seen = replacedPageBytes(environment);
     this.#bytes += Math.max(0, seen - this.#seen);
     this.#seen = seen;
   }
@@ -35,19 +35,19 @@ export class ReplacedPages {
   }
 
   /** Starts counting the pages that a snapshot of the newest commit pins. */
-  hold(): HeldPages {
-    const held = new HeldPages(this);
+  hold(): PinnedPages {
+    const held = new PinnedPages(this);
     this.#held.add(held);
     return held;
   }
 
-  release(held: HeldPages): void {
+  release(held: PinnedPages): void {
     this.#held.delete(held);
   }
 }
 
 /** The pages that one snapshot pins. */
-export class HeldPages {
+export class PinnedPages {
   readonly #replaced: ReplacedPages;
   readonly #bytesBefore: number;
 

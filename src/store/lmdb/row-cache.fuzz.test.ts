@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import type { Key } from "../../base/key.ts";
 import type { Entry } from "../base-tree.ts";
-import { packed } from "../packed-key.ts";
+import { packKey } from "../packed-key.ts";
 import { RowCache } from "./row-cache.ts";
 
 const keyOf = (number: number): Key => `key:${number}\xff\x00${"k".repeat(number % 7)}`;
@@ -49,7 +49,7 @@ test("RowCache never returns a value that differs from the tree", () => {
           const value = kind === "remove" ? null : Buffer.alloc(length, at % 256);
           if (value === null) tree.delete(key);
           else tree.set(key, value);
-          cache.changedAll([{ key, hash: packed(key).hash, entry: value }]);
+          cache.changedAll([{ key, hash: packKey(key).hash, entry: value }]);
         }
       }
     }),

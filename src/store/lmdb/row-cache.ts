@@ -17,9 +17,9 @@
 import { bufferView } from "../../base/buffer-view.ts";
 import type { Key } from "../../base/key.ts";
 import type { Entry } from "../base-tree.ts";
-import { packed } from "../packed-key.ts";
+import { packKey } from "../packed-key.ts";
 import type { PackedKey } from "../packed-key.ts";
-import { prefetched } from "../prefetch.ts";
+import { prefetchSink } from "../prefetch.ts";
 
 const SLOT_WORDS = 2;
 const BUCKET_WORDS = 8 * SLOT_WORDS;
@@ -69,7 +69,7 @@ export class RowCache {
    * miss.
    */
   get(text: Key): Entry | undefined {
-    const key = packed(text);
+    const key = packKey(text);
     const at = this.#find(key);
     if (at < 0) return undefined;
     const length = this.#ring[at] as number;
@@ -78,15 +78,15 @@ export class RowCache {
 
   /** Caches the result of a read. The key must not be in the cache yet. */
   add(text: Key, value: Entry): void {
-    const key = packed(text);
+    const key = packKey(text);
     const words = 1 + key.wordCount + wordsOf(value?.length ?? 0);
     if (words > Math.min(ENTRY_WORDS_MAX, this.#wordsMax)) return;
-    const position = this.#place(words);
+    const position = this.#allocate(words);
     this.#head = position + words;
     const at = position & (this.#ring.length - 1);
     key.copyTo(this.#ring, at + 1);
     this.#writeValue(at, key, value);
-    this.#point(key.hash, position);
+    this.#setSlot(key.hash, position);
   }
 
   /**
@@ -94,7 +94,7 @@ export class RowCache {
    * ignored.
    */
   changed(text: Key, value: Entry): void {
-    const key = packed(text);
+    const key = packKey(text);
     const at = this.#find(key);
     if (at < 0) return;
     const fits = wordsOf(value?.length ?? 0) <= wordsOf(this.#ring[at] as number);
@@ -129,7 +129,7 @@ export class RowCache {
     for (const at of places) {
       sum ^= (ring[at & mask] as number) ^ (ring[(at + LINE_WORDS) & mask] as number);
     }
-    prefetched.sum = sum & 1;
+    prefetchSink.sum = sum & 1;
     for (const { key, entry } of cached) this.changed(key, entry);
   }
 
@@ -156,7 +156,7 @@ export class RowCache {
   }
 
   /** Stores an entry's position in an empty slot of its bucket, or else in the oldest slot. */
-  #point(hash: number, position: number): void {
+  #setSlot(hash: number, position: number): void {
     const slots = this.#slots;
     const bucket = hash & (slots.length - BUCKET_WORDS);
     let chosen = bucket;
@@ -168,7 +168,7 @@ export class RowCache {
   }
 
   /** Returns the position for a new entry. An entry never wraps around the end of the ring. */
-  #place(words: number): number {
+  #allocate(words: number): number {
     if (this.#head > POSITION_MAX) this.clear();
     if (this.#head + words > this.#ring.length && this.#ring.length < this.#wordsMax) this.#grow();
     const { length } = this.#ring;
@@ -186,7 +186,7 @@ export class RowCache {
     const old = this.#slots;
     this.#slots = new Int32Array(Math.ceil(words / RING_WORDS_PER_BUCKET) * BUCKET_WORDS);
     for (let slot = 0; slot < old.length; slot += SLOT_WORDS) {
-      if (old[slot] !== 0) this.#point(old[slot + 1] as number, old[slot] as number);
+      if (old[slot] !== 0) this.#setSlot(old[slot + 1] as number, old[slot] as number);
     }
   }
 

@@ -1,7 +1,7 @@
 /** zlib's CRC-32 of a row's value followed by its key. */
 import { crc32 } from "node:zlib";
 import type { Key } from "../../base/key.ts";
-import { packed } from "../packed-key.ts";
+import { packKey } from "../packed-key.ts";
 
 /** Up to this length, a JavaScript loop is faster than the native call. */
 const LOOP_BYTES_MAX = 128;
@@ -19,7 +19,7 @@ export function rowChecksum(key: Key, value: Uint8Array): number {
   const table = tables;
   let crc = value.length > LOOP_BYTES_MAX ? ~crc32(value) : valueCrc(table, value);
   // Point reads and flushes have just packed this key, so the result is cached.
-  const { words } = packed(key);
+  const { words } = packKey(key);
   const length = words[0] as number;
   for (let at = 1; at <= length >> 2; at++) crc = addWord(table, crc, words[at] as number);
   for (let at = length & ~3; at < length; at++) crc = addByte(table, crc, key.charCodeAt(at));

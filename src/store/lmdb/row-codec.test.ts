@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { crc32 } from "node:zlib";
 import { isCronosError } from "../../base/errors.ts";
-import { latin1Keys, RowCodec } from "./row-codec.ts";
+import { latin1KeyEncoder, RowCodec } from "./row-codec.ts";
 
 const sizes = [0, 1, 31, 32, 33, 5000];
 
@@ -71,10 +71,10 @@ test("latin1Keys: keys of any bytes, and a RangeError when the buffer is too sma
   const key = Array.from({ length: 256 }, (_, byte) => String.fromCharCode(byte)).join("");
   const buffer = Buffer.alloc(300);
   for (const part of [key, key.slice(200, 220), "a", ""]) {
-    const end = latin1Keys.writeKey(part, buffer, 40);
-    assert.equal(latin1Keys.readKey(buffer, 40, end), part);
+    const end = latin1KeyEncoder.writeKey(part, buffer, 40);
+    assert.equal(latin1KeyEncoder.readKey(buffer, 40, end), part);
   }
-  assert.throws(() => latin1Keys.writeKey(key, buffer, 45), RangeError);
+  assert.throws(() => latin1KeyEncoder.writeKey(key, buffer, 45), RangeError);
 });
 
 test("RowCodec: the checksum is zlib's for all lengths and bytes", () => {

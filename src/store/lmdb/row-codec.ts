@@ -17,7 +17,7 @@ import { must } from "../../base/assert.ts";
 import { latin1Of } from "../../base/buffer-view.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import type { Damage, NameDamage } from "../name-damage.ts";
+import type { StorageDamage, DamageNamer } from "../name-damage.ts";
 import { rowChecksum } from "./row-checksum.ts";
 
 /** The size of the checksum that follows each stored value. */
@@ -41,7 +41,7 @@ function writeLatin1(text: string, target: Buffer, start: number): void {
 }
 
 /** The key encoder for lmdb-js. A RangeError makes the library retry with a larger buffer. */
-export const latin1Keys = {
+export const latin1KeyEncoder = {
   writeKey(key: Key, target: Buffer, start: number): number {
     const end = start + key.length;
     if (end > target.length) throw new RangeError("Key does not fit into the buffer");
@@ -55,7 +55,7 @@ export const latin1Keys = {
 
 export class RowCodec {
   readonly #file: string;
-  readonly #nameDamage: NameDamage | undefined;
+  readonly #nameDamage: DamageNamer | undefined;
   #isNaming = false;
   #read: Uint8Array | undefined = undefined;
   /** Cached views of the start of lmdb-js's read buffer, by length. */
@@ -63,7 +63,7 @@ export class RowCodec {
   #viewed: Uint8Array | undefined = undefined;
 
   /** `file` is named in errors. */
-  constructor(file: string, nameDamage?: NameDamage) {
+  constructor(file: string, nameDamage?: DamageNamer) {
     this.#file = file;
     this.#nameDamage = nameDamage;
   }
@@ -140,7 +140,7 @@ export class RowCodec {
     });
   }
 
-  #nameOf(damage: Damage): string | undefined {
+  #nameOf(damage: StorageDamage): string | undefined {
     // Prevent recursion, because looking up a name may run into another damaged row.
     if (this.#isNaming) return undefined;
     this.#isNaming = true;

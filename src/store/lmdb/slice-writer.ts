@@ -10,9 +10,9 @@ import { bufferView } from "../../base/buffer-view.ts";
 import type { Key } from "../../base/key.ts";
 import { keyBytesMax } from "../base-tree.ts";
 import type { Entry, Mutation } from "../base-tree.ts";
-import { packed } from "../packed-key.ts";
+import { packKey } from "../packed-key.ts";
 import { PREFETCH_ROWS } from "../prefetch.ts";
-import type { Span } from "../range-tombstones.ts";
+import type { KeySpan } from "../range-tombstones.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { LmdbRows } from "./lmdb-rows.ts";
 import type { RowCache, RowChange } from "./row-cache.ts";
@@ -28,7 +28,7 @@ export class SliceWriter {
   readonly #mutations: Iterator<Mutation>;
   #next: IteratorResult<Mutation, unknown>;
   /** The remainder of a range deletion that the previous slice did not finish. */
-  #rangeLeft: Span | undefined = undefined;
+  #rangeLeft: KeySpan | undefined = undefined;
   #rowsLeft = 0;
   #bytes = 0;
   /** The writes that have not been applied to the row cache yet. */
@@ -90,7 +90,7 @@ export class SliceWriter {
     if (isValid) this.#write(key, mutation.kind === "put" ? mutation.value : null);
   }
 
-  #removeRange(range: Span): void {
+  #removeRange(range: KeySpan): void {
     this.#rangeLeft = undefined;
     if (range.end !== undefined && range.end <= range.start) return;
     for (const key of LmdbRows.keys(this.#environment, range)) {
@@ -109,7 +109,7 @@ export class SliceWriter {
     if (key > this.#last) this.#last = key;
     else if (key < this.#first) this.#first = key;
     if (this.#changes.length === PREFETCH_ROWS) this.#updateCache();
-    this.#changes.push({ key, hash: packed(key).hash, entry });
+    this.#changes.push({ key, hash: packKey(key).hash, entry });
     if (entry === null) return void rows.remove(key);
     const at = this.#bytes;
     const length = entry.length + rowChecksumBytes;

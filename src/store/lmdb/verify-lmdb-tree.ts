@@ -7,7 +7,7 @@ import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../base-tree.ts";
-import type { NameDamage } from "../name-damage.ts";
+import type { DamageNamer } from "../name-damage.ts";
 import { nextTurn } from "../../ports/machine-time.ts";
 import { openEnvironment, readMeta } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
@@ -17,7 +17,7 @@ import type { DamagedRow } from "./mend-row.ts";
 import { rowChecksumBytes } from "./row-codec.ts";
 
 /** The number of rows to verify before yielding to the event loop. */
-const turnRows = 4096;
+const rowsPerTick = 4096;
 /**
  * The maximum number of faults that are described individually. Further faults are only counted.
  */
@@ -47,14 +47,14 @@ export interface LmdbTreeReport extends Readonly<RowCount> {
 }
 
 /** Returns a readable name of a row for the report. */
-export type NameRow = (view: ReadView, row: Key) => string;
+export type RowNamer = (view: ReadView, row: Key) => string;
 
 /** Reads the whole tree in `directory`. Rejects with NOT_FOUND if there is none. */
 export async function verifyLmdbTree(
   directory: string,
-  nameRow?: NameRow,
+  nameRow?: RowNamer,
 ): Promise<LmdbTreeReport> {
-  const nameDamage: NameDamage = ({ key }) => key && nameRow?.(view, key);
+  const nameDamage: DamageNamer = ({ key }) => key && nameRow?.(view, key);
   const environment = openEnvironment(directory, { readOnly: true, nameDamage });
   const view: ReadView = new LmdbTree(() => environment);
   try {
@@ -98,19 +98,19 @@ async function countRows(
         sum.rows++;
         sum.bytes += key.length + size - rowChecksumBytes;
       }
-      if (total.rows % turnRows === 0) await new Promise<void>((resolve) => nextTurn(resolve));
+      if (total.rows % rowsPerTick === 0) await new Promise<void>((resolve) => nextTurn(resolve));
     }
   } catch (error) {
     // A whole page is damaged, so the scan cannot reach the rows after it.
     if (!(error instanceof CronosError)) throw error;
     report(error);
   }
-  if (misplaced > 0) report(disorder(environment.file, misplaced));
+  if (misplaced > 0) report(outOfOrderError(environment.file, misplaced));
   const order = misplaced > 0 ? { misplaced } : {};
   return { ...total, byFirstByte, faultCount, faults, damaged, ...order };
 }
 
-function disorder(file: string, misplaced: number): CronosError {
+function outOfOrderError(file: string, misplaced: number): CronosError {
   const state = `${misplaced} of them are out of order, or cannot be found by their keys`;
   return new CronosError("CORRUPTION", `Cannot rely on the rows in ${file}: ${state}`, {
     details: { file, misplaced },

@@ -6,7 +6,7 @@ import type { Mutation } from "../base-tree.ts";
 import type { MemtableImage } from "../memtable.ts";
 import { TreeCursor } from "../ordered-tree.ts";
 import { PREFETCH_ROWS } from "../prefetch.ts";
-import type { HiddenRanges, Span } from "../range-tombstones.ts";
+import type { HiddenRanges, KeySpan } from "../range-tombstones.ts";
 import { SpanCursor } from "./rows-cursor.ts";
 import { DELETED } from "./versioned-rows.ts";
 
@@ -22,16 +22,16 @@ interface ImageSource {
 
 export class ImageMutations implements Iterable<Mutation> {
   readonly #source: ImageSource;
-  readonly #spans: readonly Span[];
+  readonly #spans: readonly KeySpan[];
 
   /** The spans must be in key order and must not overlap. */
-  constructor(source: ImageSource, spans: readonly Span[]) {
+  constructor(source: ImageSource, spans: readonly KeySpan[]) {
     this.#source = source;
     this.#spans = spans;
   }
 
   /** Returns only the mutations within `spans`. Entries between the spans are not visited. */
-  within(spans: readonly Span[]): ImageMutations {
+  within(spans: readonly KeySpan[]): ImageMutations {
     return new ImageMutations(this.#source, spans);
   }
 
@@ -74,7 +74,7 @@ function nextEntries(image: MemtableImage, cursor: SpanCursor): Mutation[] {
 }
 
 /** Yields the deleted ranges, clipped to the span. */
-function* rangesWithin(hidden: HiddenRanges, span: Span): IterableIterator<Mutation> {
+function* rangesWithin(hidden: HiddenRanges, span: KeySpan): IterableIterator<Mutation> {
   const ranges = new TreeCursor(hidden);
   ranges.seekBefore(span.start);
   if (ranges.key === undefined) ranges.seek(span.start);

@@ -11,9 +11,9 @@
  *
  * Invariant: only the root can be empty.
  */
-import { keyHead, packed, sharedPrefix, unpackKey } from "../packed-key.ts";
+import { sortableKeyWord, packKey, sharedPrefixLength, unpackKey } from "../packed-key.ts";
 import type { PackedKey } from "../packed-key.ts";
-import { prefetched } from "../prefetch.ts";
+import { prefetchSink } from "../prefetch.ts";
 import { WordList } from "./word-list.ts";
 
 const COUNT = 0;
@@ -58,7 +58,7 @@ export class KeyOrder {
   /** Adds a key that is not in the tree yet. */
   add(key: PackedKey, id: number): void {
     const last = this.#lastLeaf;
-    const leaf = this.#isInRun && this.#takes(last, key) ? last : this.#leafWithRoom(key);
+    const leaf = this.#isInRun && this.#fitsInLeaf(last, key) ? last : this.#leafWithRoom(key);
     this.#isInRun = leaf === last;
     if (leaf !== last) this.jumps++;
     this.#lastLeaf = leaf;
@@ -67,7 +67,7 @@ export class KeyOrder {
     this.#fillSlot(leaf, slot, id);
   }
 
-  #takes(leaf: number, key: PackedKey): boolean {
+  #fitsInLeaf(leaf: number, key: PackedKey): boolean {
     const { words } = this.nodes;
     const low = words[leaf + LOW] as number;
     const high = words[leaf + HIGH] as number;
@@ -126,7 +126,7 @@ export class KeyOrder {
     if (key === undefined) return node + SLOTS + high * slotWords;
     let low = slotWords === BRANCH_SLOT ? 1 : 0;
     const prefix = words[node + PREFIX] as number;
-    const head = keyHead(key.words, 0, prefix);
+    const head = sortableKeyWord(key.words, 0, prefix);
     while (low < high) {
       const middle = (low + high) >> 1;
       const slot = node + SLOTS + middle * slotWords;
@@ -164,7 +164,7 @@ export class KeyOrder {
 
   #fillSlot(node: number, slot: number, id: number): void {
     const { words } = this.nodes;
-    words[slot + HEAD] = keyHead(this.keys.words, id, words[node + PREFIX] as number);
+    words[slot + HEAD] = sortableKeyWord(this.keys.words, id, words[node + PREFIX] as number);
     words[slot + ID] = id;
   }
 
@@ -199,7 +199,7 @@ export class KeyOrder {
     const { words } = this.nodes;
     const low = words[node + LOW] as number;
     const high = words[node + HIGH] as number;
-    const prefix = low === 0 || high === 0 ? 0 : sharedPrefix(this.keys.words, low, high);
+    const prefix = low === 0 || high === 0 ? 0 : sharedPrefixLength(this.keys.words, low, high);
     if (prefix === words[node + PREFIX]) return;
     words[node + PREFIX] = prefix;
     const end = node + SLOTS + (words[node + COUNT] as number) * slotWords;
@@ -214,11 +214,11 @@ export class KeyOrder {
  */
 function prefetchNode(words: Int32Array, node: number): void {
   const front = (words[node + 16] as number) ^ (words[node + 32] as number);
-  prefetched.sum = (front ^ (words[node + 48] as number) ^ (words[node + 64] as number)) & 1;
+  prefetchSink.sum = (front ^ (words[node + 48] as number) ^ (words[node + 64] as number)) & 1;
 }
 
 /** Walks the keys in one direction. Keys may be added between its steps. */
-export class OrderCursor {
+export class KeyOrderCursor {
   /** The id of the current key, or 0 at the end. */
   id = 0;
   readonly #order: KeyOrder;
@@ -244,7 +244,7 @@ export class OrderCursor {
   advance(): void {
     const { nodes, keys } = this.#order;
     const hasMoved = this.#slot >= this.#leafEnd() || nodes.words[this.#slot + ID] !== this.id;
-    if (hasMoved) this.#locate(packed(unpackKey(keys.words, this.id)));
+    if (hasMoved) this.#locate(packKey(unpackKey(keys.words, this.id)));
     this.#step();
   }
 

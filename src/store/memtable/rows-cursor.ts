@@ -2,9 +2,9 @@
 import type { Key } from "../../base/key.ts";
 import type { Entry } from "../base-tree.ts";
 import type { EntrySource } from "../merged-rows.ts";
-import { packed } from "../packed-key.ts";
-import type { Span } from "../range-tombstones.ts";
-import { OrderCursor } from "./key-order.ts";
+import { packKey } from "../packed-key.ts";
+import type { KeySpan } from "../range-tombstones.ts";
+import { KeyOrderCursor } from "./key-order.ts";
 import { UNWRITTEN } from "./versioned-rows.ts";
 import type { RowsReader, VersionedRows } from "./versioned-rows.ts";
 
@@ -15,17 +15,17 @@ import type { RowsReader, VersionedRows } from "./versioned-rows.ts";
 export class SpanCursor {
   /** The id of the current key, or 0 at the end. */
   id = 0;
-  readonly #cursor: OrderCursor;
+  readonly #cursor: KeyOrderCursor;
   readonly #reverse: boolean;
   /** The id of the first key beyond the span, in the direction of the scan. */
   #stop = 0;
 
   constructor(rows: VersionedRows, reverse = false) {
-    this.#cursor = new OrderCursor(rows.order, reverse);
+    this.#cursor = new KeyOrderCursor(rows.order, reverse);
     this.#reverse = reverse;
   }
 
-  seek({ start, end }: Span): void {
+  seek({ start, end }: KeySpan): void {
     this.id = 0;
     if (end !== undefined && end <= start) return;
     this.#stop = this.#seek(this.#reverse ? start : end);
@@ -40,7 +40,7 @@ export class SpanCursor {
   }
 
   #seek(bound: Key | undefined): number {
-    this.#cursor.seek(bound === undefined ? undefined : packed(bound));
+    this.#cursor.seek(bound === undefined ? undefined : packKey(bound));
     return this.#cursor.id;
   }
 }
@@ -59,7 +59,7 @@ export class RowsCursor implements EntrySource {
     this.#ids = new SpanCursor(rows, reverse);
   }
 
-  seek(span: Span): void {
+  seek(span: KeySpan): void {
     this.#ids.seek(span);
     this.#read();
   }

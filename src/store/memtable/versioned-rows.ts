@@ -9,7 +9,7 @@
  * number, and a reader follows a key's versions back until it finds one that is old enough.
  */
 import type { PackedKey } from "../packed-key.ts";
-import { prefetched } from "../prefetch.ts";
+import { prefetchSink } from "../prefetch.ts";
 import { KeyOrder } from "./key-order.ts";
 import { KeyTable } from "./key-table.ts";
 import { ValueArena } from "./value-arena.ts";
@@ -27,7 +27,7 @@ export const DELETED = -1;
  * The marker for a key that a range deletion has removed. It reads like DELETED, but the flush can
  * skip the key.
  */
-export const SWEPT = -2;
+export const RANGE_DELETED = -2;
 /** The marker for a key that had not been written yet at the version being read. */
 export const UNWRITTEN = -3;
 
@@ -100,7 +100,7 @@ export class VersionedRows {
     this.#write(id, value.length, this.#values.add(value));
   }
 
-  mark(id: number, marker: typeof DELETED | typeof SWEPT): void {
+  mark(id: number, marker: typeof DELETED | typeof RANGE_DELETED): void {
     this.#write(id, marker, 0);
   }
 
@@ -136,7 +136,7 @@ export class VersionedRows {
       sum ^= words[id + ((words[id] as number) >> 2)] as number;
       sum ^= values.touch(words[id + ADDRESS] as number, words[id + LENGTH] as number);
     }
-    prefetched.sum = sum & 1;
+    prefetchSink.sum = sum & 1;
   }
 
   writesSince(version: number): number {

@@ -39,7 +39,7 @@ export interface Manifest {
 const encodedPartitions = new WeakMap<Partition, Buffer>();
 
 /** Returns the temporary path at which a new manifest is written before it is renamed. */
-export function manifestPath({ directory }: RunFiles, attempt: number): string {
+export function temporaryManifestPath({ directory }: RunFiles, attempt: number): string {
   return `${directory}/${manifestName}.${attempt}`;
 }
 
@@ -52,7 +52,7 @@ export async function saveManifest(
   attempt: number,
 ): Promise<void> {
   const { disk, directory } = files;
-  const path = manifestPath(files, attempt);
+  const path = temporaryManifestPath(files, attempt);
   await changeAndSync(disk, path, (file) => file.write([encodeManifest(manifest)], 0));
   await disk.rename(path, `${directory}/${manifestName}`);
   await disk.syncDirectory(directory);

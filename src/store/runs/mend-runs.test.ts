@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { logIndex } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
-import { mendRuns } from "./mend-runs.ts";
+import { repairRuns } from "./mend-runs.ts";
 import { openRunTree } from "./run-tree.ts";
 import { verifyRunTree } from "./verify-run-tree.ts";
 
@@ -42,7 +42,7 @@ test("mendRuns() corrects one wrong byte anywhere in a page", async () => {
   // The footer is not a page, so it cannot be repaired.
   for (let at = 3; at < size - 100; at += 4_001) {
     disk.flipBit(file, at, at % 8);
-    const { repaired, lost } = await mendRuns(disk, "tree", false);
+    const { repaired, lost } = await repairRuns(disk, "tree", false);
     assert.deepEqual([repaired.length, lost], [1, []], `byte ${at}`);
   }
   assert.deepEqual((await verifyRunTree(disk, "tree")).faults, []);
@@ -56,10 +56,10 @@ for (const [where, at] of [
   test(`mendRuns() discards ${where} page of rows only if the loss is accepted`, async () => {
     const { disk, file } = await treeOnDisk();
     for (const byte of [0, 20, 40]) disk.flipBit(file, at + byte, 1);
-    const told = await mendRuns(disk, "tree", false);
+    const told = await repairRuns(disk, "tree", false);
     assert.equal(told.lost.length, 1);
     assert.equal((await verifyRunTree(disk, "tree")).faults.length, 1);
-    assert.deepEqual((await mendRuns(disk, "tree", true)).lost, told.lost);
+    assert.deepEqual((await repairRuns(disk, "tree", true)).lost, told.lost);
     assert.deepEqual((await verifyRunTree(disk, "tree")).faults, []);
     const left = await rowsLeft(disk, false);
     assert.ok(left < count && left > count - 300, `${left} rows`);
@@ -80,11 +80,11 @@ for (const [what, breakFile] of Object.entries(brokenFiles)) {
   test(`mendRuns() drops a file that ${what} only if the loss is accepted`, async () => {
     const { disk, file } = await treeOnDisk();
     await breakFile(disk, file);
-    const told = await mendRuns(disk, "tree", false);
+    const told = await repairRuns(disk, "tree", false);
     assert.match(told.lost.join(), /^Points in tree\/\d+\.run, up to 2000 rows: .*missing$/);
     assert.ok((await verifyRunTree(disk, "tree")).faults.length > 0);
-    assert.deepEqual((await mendRuns(disk, "tree", true)).lost, told.lost);
-    assert.deepEqual((await mendRuns(disk, "tree", true)).lost, []);
+    assert.deepEqual((await repairRuns(disk, "tree", true)).lost, told.lost);
+    assert.deepEqual((await repairRuns(disk, "tree", true)).lost, []);
     assert.deepEqual((await verifyRunTree(disk, "tree")).faults, []);
     assert.equal(await rowsLeft(disk, false), 0);
   });

@@ -15,31 +15,31 @@ import { isCronosError } from "../../base/errors.ts";
 import { findWrongByte } from "../../base/wrong-byte.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { changeAndSync } from "../../ports/whole-file.ts";
-import { loadManifest, manifestPath, saveManifest } from "./manifest.ts";
+import { loadManifest, temporaryManifestPath, saveManifest } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
 import { decodePointer } from "./page-pointer.ts";
 import type { Partition, RunEntry } from "./partitions.ts";
-import { filterPage, filterPageStarts } from "./run-filter.ts";
+import { locateFilterPage, filterPageStarts } from "./run-filter.ts";
 import { RunFiles } from "./run.ts";
 import type { Run } from "./run.ts";
 import type { TreeRoot } from "./run-footer.ts";
-import { Page } from "./run-page.ts";
-import { turn } from "./slices.ts";
+import { RunPage } from "./run-page.ts";
+import { yieldToEventLoop } from "./slices.ts";
 
 const checksumBytes = 4;
 
-export interface MendedRuns {
+export interface RunRepairReport {
   readonly repaired: readonly string[];
   readonly lost: readonly string[];
 }
 
 /** Repairs all runs. Without `acceptLoss`, repairs that would lose rows are only reported. */
-export async function mendRuns(
+export async function repairRuns(
   disk: Disk,
   directory: string,
   acceptLoss: boolean,
-): Promise<MendedRuns> {
-  const mender = new RunMender(disk, acceptLoss);
+): Promise<RunRepairReport> {
+  const mender = new RunRepairer(disk, acceptLoss);
   if (!(await disk.exists(directory))) return mender;
   const files = new RunFiles(disk, directory);
   try {
@@ -62,7 +62,7 @@ export async function mendRuns(
 /** Saves a new manifest. Files that it no longer lists are removed when the tree is next opened. */
 async function replaceManifest(files: RunFiles, manifest: Manifest): Promise<void> {
   const attempt = manifest.nextId;
-  const path = manifestPath(files, attempt);
+  const path = temporaryManifestPath(files, attempt);
   // Remove a leftover temporary file, which may be longer than the new manifest.
   if (await files.disk.exists(path)) await files.disk.remove(path);
   await saveManifest(files, manifest, attempt);
@@ -80,12 +80,12 @@ function unusable(run: Run): string | undefined {
   }
 }
 
-interface Place {
+interface PageLocation {
   readonly offset: number;
   readonly length: number;
 }
 
-class RunMender implements MendedRuns {
+class RunRepairer implements RunRepairReport {
   readonly repaired: string[] = [];
   readonly lost: string[] = [];
   readonly #disk: Disk;
@@ -105,12 +105,12 @@ class RunMender implements MendedRuns {
       return false;
     }
     const { rows, ranges, filterOffset, filterBlocks: blocks } = run.footer;
-    await this.#mendPages(run, rows);
-    await this.#mendPages(run, ranges);
+    await this.#repairPages(run, rows);
+    await this.#repairPages(run, ranges);
     for (const block of filterPageStarts(blocks)) {
-      const place = filterPage(block, { offset: filterOffset, blocks });
+      const place = locateFilterPage(block, { offset: filterOffset, blocks });
       const bytes = await this.#read(run, place);
-      if (isSound(bytes, place) || (await this.#mendByte(run, place, bytes))) continue;
+      if (isIntact(bytes, place) || (await this.#repairByte(run, place, bytes))) continue;
       await this.#write(run, place, bytes.fill(0xff));
       this.repaired.push(`${run.path}: its filter at ${place.offset} lets every key pass`);
     }
@@ -118,30 +118,30 @@ class RunMender implements MendedRuns {
     return true;
   }
 
-  async #mendPages(run: Run, { offset, pageBytes: length, depth }: TreeRoot): Promise<void> {
+  async #repairPages(run: Run, { offset, pageBytes: length, depth }: TreeRoot): Promise<void> {
     if (length === 0) return;
-    await turn();
+    await yieldToEventLoop();
     const place = { offset, length };
     const bytes = await this.#read(run, place);
-    if (!isSound(bytes, place) && !(await this.#mendByte(run, place, bytes))) {
+    if (!isIntact(bytes, place) && !(await this.#repairByte(run, place, bytes))) {
       const isLeaf = depth === 0;
       const rest = isLeaf ? "" : " and later, which cannot be read: restore them from a copy";
       this.lost.push(`Points at ${offset} of ${run.path}${rest}`);
       if (isLeaf && this.#acceptLoss) await this.#write(run, place, bytes.fill(0));
       return;
     }
-    const page = depth === 0 ? undefined : Page.parse(bytes, offset);
+    const page = depth === 0 ? undefined : RunPage.parse(bytes, offset);
     if (page === undefined) return;
     for (let entry = 0; entry < page.count; entry++) {
       const child = decodePointer(page.bytes, page.valueStart(entry));
-      await this.#mendPages(run, { ...child, depth: depth - 1 });
+      await this.#repairPages(run, { ...child, depth: depth - 1 });
     }
   }
 
   /**
    * Corrects the page on disk and in `bytes` if exactly one byte is wrong. Returns whether it did.
    */
-  async #mendByte(run: Run, place: Place, bytes: Buffer): Promise<boolean> {
+  async #repairByte(run: Run, place: PageLocation, bytes: Buffer): Promise<boolean> {
     const end = bytes.length - checksumBytes;
     const stored = bytes.readUInt32LE(end);
     const wrong = findWrongByte(bytes.subarray(0, end), stored, place.offset >>> 0);
@@ -152,7 +152,7 @@ class RunMender implements MendedRuns {
     return true;
   }
 
-  async #read(run: Run, { offset, length }: Place): Promise<Buffer> {
+  async #read(run: Run, { offset, length }: PageLocation): Promise<Buffer> {
     const bytes = Buffer.alloc(length);
     const file = await this.#disk.open(run.path, { mode: "read" });
     await file.read(bytes, offset).finally(() => file.close());
@@ -160,14 +160,14 @@ class RunMender implements MendedRuns {
   }
 
   /** Writes the page with its checksum. */
-  async #write(run: Run, place: Place, bytes: Buffer): Promise<void> {
+  async #write(run: Run, place: PageLocation, bytes: Buffer): Promise<void> {
     const end = bytes.length - checksumBytes;
     bytes.writeUInt32LE(crc32(bytes.subarray(0, end), place.offset >>> 0), end);
     await changeAndSync(this.#disk, run.path, (file) => file.write([bytes], place.offset));
   }
 }
 
-function isSound(bytes: Buffer, { offset }: Place): boolean {
+function isIntact(bytes: Buffer, { offset }: PageLocation): boolean {
   const end = bytes.length - checksumBytes;
   return end >= 0 && crc32(bytes.subarray(0, end), offset >>> 0) === bytes.readUInt32LE(end);
 }

@@ -8,15 +8,15 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { OrderedTree, TreeCursor, treeFloor } from "../ordered-tree.ts";
-import { hideRange, hides } from "../range-tombstones.ts";
+import { hideRange, isKeyHidden } from "../range-tombstones.ts";
 import type { HiddenRanges } from "../range-tombstones.ts";
 import { MergeSource } from "./merge-source.ts";
-import { hiddenSets } from "./partitions.ts";
+import { deletedRangesOf } from "./partitions.ts";
 import type { RunEntry } from "./partitions.ts";
 import type { RunFiles } from "./run.ts";
 import { RunWriter } from "./run-writer.ts";
 import type { DeletedRange, RunInfo } from "./run-writer.ts";
-import { Slices, turn } from "./slices.ts";
+import { SliceCounter, yieldToEventLoop } from "./slices.ts";
 
 export interface MergeInput {
   /** The runs to merge, newest first. */
@@ -49,7 +49,7 @@ export async function mergeRuns(
   try {
     for (const [at, { run }] of input.entries.entries()) {
       const source = await MergeSource.open(files.disk, run);
-      const newer = hiddenSets(input.entries.slice(0, at));
+      const newer = deletedRangesOf(input.entries.slice(0, at));
       sources.push({ source, hidden: [...input.newerHidden, ...newer] });
     }
     if (!(await mergeRows(sources, { writer, input, isCancelled }))) {
@@ -74,7 +74,7 @@ interface MergeWork {
 /** Writes the merged rows. Returns false if the merge was cancelled. */
 async function mergeRows(sources: readonly Source[], work: MergeWork): Promise<boolean> {
   const { writer, input, isCancelled } = work;
-  const slices = new Slices();
+  const slices = new SliceCounter();
   for (;;) {
     const nearest = nearestOf(sources);
     if (nearest === undefined) return true;
@@ -88,7 +88,7 @@ async function mergeRows(sources: readonly Source[], work: MergeWork): Promise<b
     }
     if (writer.isFull) await writer.drain();
     if (slices.isDone(value === null ? 0 : value.length)) {
-      await turn();
+      await yieldToEventLoop();
       if (isCancelled()) return false;
     }
   }
@@ -108,12 +108,12 @@ function nearestOf(sources: readonly Source[]): Source | undefined {
 }
 
 function isHidden(sets: readonly HiddenRanges[], key: Key): boolean {
-  return sets.some((ranges) => hides(treeFloor(ranges, key), key));
+  return sets.some((ranges) => isKeyHidden(treeFloor(ranges, key), key));
 }
 
 function mergedRanges(entries: readonly RunEntry[]): DeletedRange[] {
   const merged = new OrderedTree<Key | null>();
-  for (const ranges of hiddenSets(entries)) {
+  for (const ranges of deletedRangesOf(entries)) {
     const cursor = new TreeCursor(ranges);
     for (cursor.seek(""); cursor.key !== undefined; cursor.next()) {
       hideRange(merged, cursor.key, cursor.value ?? undefined);

@@ -8,20 +8,20 @@ import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { decodePointer } from "./page-pointer.ts";
 import type { Run } from "./run.ts";
 import type { TreeRoot } from "./run-footer.ts";
-import type { Page } from "./run-page.ts";
+import type { RunPage } from "./run-page.ts";
 
 /** The size of the read-ahead buffer. */
 const aheadBytes = 512 * 1024;
 
-type Place = Pick<TreeRoot, "offset" | "pageBytes">;
+type PageLocation = Pick<TreeRoot, "offset" | "pageBytes">;
 
 export class MergeSource {
   readonly run: Run;
   /** The current entry's key; undefined at the end. */
   key: Key | undefined = undefined;
   readonly #file: DiskFile;
-  readonly #leaves: Iterator<Place>;
-  #page: Page | undefined = undefined;
+  readonly #leaves: Iterator<PageLocation>;
+  #page: RunPage | undefined = undefined;
   #entry = 0;
   #ahead = Buffer.alloc(0);
   #aheadAt = 0;
@@ -74,7 +74,7 @@ export class MergeSource {
     return this.#file.close();
   }
 
-  async #readLeaf({ offset, pageBytes }: Place): Promise<Page> {
+  async #readLeaf({ offset, pageBytes }: PageLocation): Promise<RunPage> {
     let at = offset - this.#aheadAt;
     if (at < 0 || at + pageBytes > this.#ahead.length) {
       const bytes = Buffer.allocUnsafeSlow(Math.max(aheadBytes, pageBytes));
@@ -87,11 +87,14 @@ export class MergeSource {
   }
 }
 
-function leavesOf(run: Run): Iterator<Place> {
+function leavesOf(run: Run): Iterator<PageLocation> {
   return run.entryCount === 0 ? [].values() : leavesBelow(run, run.root);
 }
 
-function* leavesBelow(run: Run, { offset, pageBytes, depth }: TreeRoot): IterableIterator<Place> {
+function* leavesBelow(
+  run: Run,
+  { offset, pageBytes, depth }: TreeRoot,
+): IterableIterator<PageLocation> {
   if (depth === 0) {
     yield { offset, pageBytes };
     return;

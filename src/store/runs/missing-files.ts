@@ -12,7 +12,7 @@ import type { Disk } from "../../ports/disk.ts";
  * Throws CORRUPTION if `directory` has no manifest although the store has applied records. The
  * manifest is always created before the first write.
  */
-export async function refuseWithoutManifest(
+export async function requireManifest(
   disk: Disk,
   directory: string,
   appliedIndex: LogIndex,
@@ -25,7 +25,7 @@ export async function refuseWithoutManifest(
 /**
  * Throws CORRUPTION if `names`, the listing of a directory without a manifest, includes run files.
  */
-export function refuseLoneRuns(directory: string, names: readonly string[]): void {
+export function rejectRunsWithoutManifest(directory: string, names: readonly string[]): void {
   if (!names.some((name) => name.endsWith(".run"))) return;
   throw new CronosError(
     "CORRUPTION",
@@ -35,6 +35,6 @@ export function refuseLoneRuns(directory: string, names: readonly string[]): voi
 }
 
 /** Returns the error for a run file that the manifest lists but that does not exist. */
-export function missingRun(directory: string, name: string): CronosError {
+export function missingRunError(directory: string, name: string): CronosError {
   return incompleteError(`Store in ${directory} has no ${name}`, `${directory}/${name}`);
 }

@@ -13,8 +13,8 @@ import { MergedRows, VisibleSource } from "../merged-rows.ts";
 import type { EntrySource } from "../merged-rows.ts";
 import type { RangeOptions, Row } from "../base-tree.ts";
 import { lowerBound, treeFloor } from "../ordered-tree.ts";
-import { firstVisible, hides } from "../range-tombstones.ts";
-import type { HiddenRanges, Span } from "../range-tombstones.ts";
+import { firstVisibleSpan, isKeyHidden } from "../range-tombstones.ts";
+import type { HiddenRanges, KeySpan } from "../range-tombstones.ts";
 import type { Run } from "./run.ts";
 import { RunCursor } from "./run-cursor.ts";
 import { hashKey } from "./run-filter.ts";
@@ -54,20 +54,20 @@ export function partitionGet({ entries }: Partition, key: Key): Uint8Array | und
     const value = run.get(key, hash);
     if (value !== undefined) return value ?? undefined;
     const hidden = run.hidden();
-    if (hidden !== undefined && hides(treeFloor(hidden, key), key)) return undefined;
+    if (hidden !== undefined && isKeyHidden(treeFloor(hidden, key), key)) return undefined;
   }
   return undefined;
 }
 
 export function partitionRows(
   partition: Partition,
-  span: Span,
+  span: KeySpan,
   options: RangeOptions,
 ): IterableIterator<Row> {
   return new MergedRows(() => openSources(partition, span, options.reverse ?? false), options);
 }
 
-function openSources({ entries }: Partition, span: Span, reverse: boolean): EntrySource[] {
+function openSources({ entries }: Partition, span: KeySpan, reverse: boolean): EntrySource[] {
   const sources: EntrySource[] = [];
   let hidden: HiddenRanges[] = [];
   for (const { run } of entries) {
@@ -82,27 +82,27 @@ function openSources({ entries }: Partition, span: Span, reverse: boolean): Entr
 }
 
 /** The deleted ranges of the runs. */
-export function hiddenSets(entries: readonly RunEntry[]): HiddenRanges[] {
+export function deletedRangesOf(entries: readonly RunEntry[]): HiddenRanges[] {
   return entries.flatMap(({ run }) => run.hidden() ?? []);
 }
 
 /**
  * Returns the entry for a run, with the counts of its data that the deleted ranges in `sets` hide.
  */
-export function entryBelow(run: Run, sets: readonly HiddenRanges[]): RunEntry {
+export function makeRunEntry(run: Run, sets: readonly HiddenRanges[]): RunEntry {
   if (sets.length === 0 || run.entryCount === 0) return { run, hiddenRows: 0, hiddenBytes: 0 };
   const { puts, tombstones, firstKey, lastKey } = run.info;
   const total = run.rank(undefined);
   let rows = puts - tombstones;
   let bytes = total.fileOffset;
   const end = `${lastKey}\0`;
-  let gap = firstVisible(sets, { start: firstKey, end });
+  let gap = firstVisibleSpan(sets, { start: firstKey, end });
   while (gap !== undefined) {
     const from = run.rank(gap.start);
     const to = run.rank(gap.end);
     rows -= to.puts - to.tombstones - (from.puts - from.tombstones);
     bytes -= to.fileOffset - from.fileOffset;
-    gap = gap.end === undefined ? undefined : firstVisible(sets, { start: gap.end, end });
+    gap = gap.end === undefined ? undefined : firstVisibleSpan(sets, { start: gap.end, end });
   }
   return { run, hiddenRows: Math.max(0, rows), hiddenBytes: Math.max(0, bytes) };
 }
@@ -137,7 +137,7 @@ export class Partitions {
   }
 
   /** Yields the partitions that overlap the span, in key order or in reverse. */
-  *within({ start, end }: Span, reverse = false): IterableIterator<Partition> {
+  *within({ start, end }: KeySpan, reverse = false): IterableIterator<Partition> {
     const prefixes = this.#prefixes;
     let first = lowerBound(prefixes, start);
     const before = prefixes[first - 1];
@@ -151,12 +151,12 @@ export class Partitions {
 }
 
 /** Returns the key range of a partition. */
-export function partitionSpan(prefix: Key): Span {
+export function partitionSpan(prefix: Key): KeySpan {
   return { start: prefix, end: keyAfterPrefix(prefix) };
 }
 
 /** Returns the intersection of two spans, or undefined if it is empty. */
-export function intersection(a: Span, b: Span): Span | undefined {
+export function intersectSpans(a: KeySpan, b: KeySpan): KeySpan | undefined {
   const start = a.start > b.start ? a.start : b.start;
   let end = a.end ?? b.end;
   if (a.end !== undefined && b.end !== undefined) end = a.end < b.end ? a.end : b.end;

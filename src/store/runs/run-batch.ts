@@ -11,14 +11,20 @@ import { getOrCreate, pushTo } from "../../base/maps.ts";
 import type { Mutation } from "../base-tree.ts";
 import { OrderedTree, TreeCursor } from "../ordered-tree.ts";
 import { hideRange } from "../range-tombstones.ts";
-import type { HiddenRanges, Span } from "../range-tombstones.ts";
-import { entryBelow, hiddenSets, intersection, partitionOf, partitionSpan } from "./partitions.ts";
+import type { HiddenRanges, KeySpan } from "../range-tombstones.ts";
+import {
+  makeRunEntry,
+  deletedRangesOf,
+  intersectSpans,
+  partitionOf,
+  partitionSpan,
+} from "./partitions.ts";
 import type { Partition, PartitionRule, Partitions, RunEntry } from "./partitions.ts";
 import { Run } from "./run.ts";
 import type { RunFiles } from "./run.ts";
 import { RunWriter } from "./run-writer.ts";
 import type { DeletedRange, RunInfo } from "./run-writer.ts";
-import { Slices, turn } from "./slices.ts";
+import { SliceCounter, yieldToEventLoop } from "./slices.ts";
 
 /** The maximum number of run files that are synced concurrently. */
 const syncsMax = 4;
@@ -55,7 +61,7 @@ export class RunBatch {
   readonly #plans = new Map<Key, PartitionPlan>();
   readonly #syncs: Promise<void>[] = [];
   readonly #paths: string[] = [];
-  readonly #slices = new Slices();
+  readonly #slices = new SliceCounter();
   #open: { readonly plan: PartitionPlan; readonly writer: RunWriter } | undefined = undefined;
 
   constructor(options: BatchOptions) {
@@ -133,7 +139,7 @@ export class RunBatch {
     open.writer.put(key, value);
     const isDone = this.#slices.isDone(value === null ? 0 : value.length);
     if (open.writer.isFull) return open.writer.drain();
-    return isDone ? turn() : undefined;
+    return isDone ? yieldToEventLoop() : undefined;
   }
 
   async #putFirst(key: Key, value: Uint8Array | null): Promise<void> {
@@ -177,20 +183,20 @@ export class RunBatch {
 
   async #planRanges(ranges: HiddenRanges): Promise<void> {
     const { partitions } = this.#options;
-    const spans = new Map<Partition, Span[]>();
+    const spans = new Map<Partition, KeySpan[]>();
     const cursor = new TreeCursor(ranges);
     for (cursor.seek(""); cursor.key !== undefined; cursor.next()) {
       const range = { start: cursor.key, end: cursor.value ?? undefined };
       for (const partition of partitions.within(range)) {
-        const span = intersection(range, partitionSpan(partition.prefix));
+        const span = intersectSpans(range, partitionSpan(partition.prefix));
         if (span === undefined) continue;
         pushTo(spans, partition, span);
       }
-      if (this.#slices.isDone(0)) await turn();
+      if (this.#slices.isDone(0)) await yieldToEventLoop();
     }
     for (const [partition, deleted] of spans) {
       this.#plans.set(partition.prefix, planRanges(partition, deleted, ranges));
-      await turn();
+      await yieldToEventLoop();
     }
   }
 }
@@ -198,13 +204,13 @@ export class RunBatch {
 /** Plans which runs of a partition survive the deleted spans, and which ranges must be stored. */
 function planRanges(
   { prefix, entries }: Partition,
-  deleted: readonly Span[],
+  deleted: readonly KeySpan[],
   ranges: HiddenRanges,
 ): PartitionPlan {
   const left = withoutCovered(entries, deleted);
   const needed = deleted.filter((span) => left.some(({ run }) => touches(run, span)));
   const hidden = left.map(({ run }, at) => {
-    return entryBelow(run, [ranges, ...hiddenSets(left.slice(0, at))]);
+    return makeRunEntry(run, [ranges, ...deletedRangesOf(left.slice(0, at))]);
   });
   return {
     prefix,
@@ -219,7 +225,7 @@ function planRanges(
  * Drops the runs whose rows are all deleted. A run with deleted ranges is kept while older runs
  * remain.
  */
-function withoutCovered(entries: readonly RunEntry[], deleted: readonly Span[]): RunEntry[] {
+function withoutCovered(entries: readonly RunEntry[], deleted: readonly KeySpan[]): RunEntry[] {
   const left: RunEntry[] = [];
   for (const entry of entries.toReversed()) {
     const { run } = entry;
@@ -232,10 +238,10 @@ function withoutCovered(entries: readonly RunEntry[], deleted: readonly Span[]):
   return left.toReversed();
 }
 
-function covers({ start, end }: Span, { info }: Run): boolean {
+function covers({ start, end }: KeySpan, { info }: Run): boolean {
   return start <= info.firstKey && (end === undefined || info.lastKey < end);
 }
 
-function touches({ info, entryCount }: Run, { start, end }: Span): boolean {
+function touches({ info, entryCount }: Run, { start, end }: KeySpan): boolean {
   return entryCount > 0 && info.lastKey >= start && (end === undefined || info.firstKey < end);
 }

@@ -6,10 +6,10 @@
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import type { EntrySource } from "../merged-rows.ts";
-import type { Span } from "../range-tombstones.ts";
+import type { KeySpan } from "../range-tombstones.ts";
 import { decodePointer } from "./page-pointer.ts";
 import type { Run } from "./run.ts";
-import type { Page } from "./run-page.ts";
+import type { RunPage } from "./run-page.ts";
 
 /** The number of leaves that one scan adds to the cache. */
 const cachedLeaves = 2;
@@ -19,11 +19,11 @@ export class RunCursor implements EntrySource {
   readonly #run: Run;
   readonly #reverse: boolean;
   /** The inner pages on the path to the current leaf, starting at the root. */
-  readonly #pages: Page[] = [];
+  readonly #pages: RunPage[] = [];
   readonly #entries: number[] = [];
-  #leaf: Page | undefined = undefined;
+  #leaf: RunPage | undefined = undefined;
   #entry = 0;
-  #span: Span = { start: "", end: "" };
+  #span: KeySpan = { start: "", end: "" };
   #leavesRead = 0;
 
   constructor(run: Run, reverse: boolean) {
@@ -35,7 +35,7 @@ export class RunCursor implements EntrySource {
     return this.#leaf === undefined ? undefined : this.#leaf.value(this.#entry);
   }
 
-  seek(span: Span): void {
+  seek(span: KeySpan): void {
     this.#span = span;
     const { start, end } = span;
     const { firstKey, lastKey } = this.#run.info;
@@ -110,7 +110,7 @@ export class RunCursor implements EntrySource {
   }
 
   /** Reads the child page of the current entry at `level`. */
-  #child(level: number): Page {
+  #child(level: number): RunPage {
     const parent = must(this.#pages[level]);
     const at = parent.valueStart(must(this.#entries[level]));
     const { offset, pageBytes } = decodePointer(parent.bytes, at);
@@ -118,7 +118,7 @@ export class RunCursor implements EntrySource {
     return this.#readLeaf(offset, pageBytes);
   }
 
-  #readLeaf(offset: number, pageBytes: number): Page {
+  #readLeaf(offset: number, pageBytes: number): RunPage {
     this.#leavesRead++;
     if (this.#leavesRead <= cachedLeaves) return this.#run.page(offset, pageBytes);
     return this.#run.uncachedPage(offset, pageBytes);

@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  blockMayHold,
+  filterBlockMayContain,
   encodeFilterPage,
-  FilterBuilder,
-  filterBlock,
-  filterPage,
+  BloomFilterBuilder,
+  filterBlockIndex,
+  locateFilterPage,
   filterPageStarts,
   hashKey,
-  isFilterPageSound,
+  isFilterPageIntact,
 } from "./run-filter.ts";
 
 /** Builds a filter for the keys, and queries it through its encoded pages as a run does. */
 function filterOf(keys: readonly string[]): (key: string) => boolean {
-  const builder = new FilterBuilder();
+  const builder = new BloomFilterBuilder();
   for (const key of keys) builder.add(key);
   const { blocks } = builder;
   const [bits] = [...builder.fill()];
@@ -27,10 +27,10 @@ function filterOf(keys: readonly string[]): (key: string) => boolean {
   const bytes = Buffer.concat([Buffer.alloc(1000), ...file]);
   return (key) => {
     const hash = hashKey(key);
-    const place = filterPage(filterBlock(hash, blocks), { offset: 1000, blocks });
+    const place = locateFilterPage(filterBlockIndex(hash, blocks), { offset: 1000, blocks });
     const page = bytes.subarray(place.offset, place.offset + place.length);
-    assert.ok(isFilterPageSound(page, place.offset));
-    return blockMayHold(page, place.blockAt, hash);
+    assert.ok(isFilterPageIntact(page, place.offset));
+    return filterBlockMayContain(page, place.blockAt, hash);
   };
 }
 
@@ -44,10 +44,10 @@ test("A filter holds every key of its run, and few others", () => {
   }
 });
 
-test("isFilterPageSound() detects a flipped bit and a page at the wrong offset", () => {
+test("isFilterPageIntact() detects a flipped bit and a page at the wrong offset", () => {
   const page = encodeFilterPage(new Uint8Array(640).fill(5), 0, 4096);
-  assert.ok(isFilterPageSound(page, 4096));
-  assert.ok(!isFilterPageSound(page, 0));
+  assert.ok(isFilterPageIntact(page, 4096));
+  assert.ok(!isFilterPageIntact(page, 0));
   page.writeUInt8(4, 100);
-  assert.ok(!isFilterPageSound(page, 4096));
+  assert.ok(!isFilterPageIntact(page, 4096));
 });

@@ -27,14 +27,14 @@ export function hashKey(key: Key): number {
 }
 
 /** Returns the index of the filter block for a key's hash. */
-export function filterBlock(hash: number, blocks: number): number {
+export function filterBlockIndex(hash: number, blocks: number): number {
   return Math.floor((hash * blocks) / 0x100000000);
 }
 
 /**
  * Returns the file location of the page that contains `block`. `offset` is the start of the filter.
  */
-export function filterPage(
+export function locateFilterPage(
   block: number,
   { offset, blocks }: { readonly offset: number; readonly blocks: number },
 ): { readonly offset: number; readonly length: number; readonly blockAt: number } {
@@ -51,7 +51,7 @@ export function filterPage(
 /**
  * Returns whether the run may contain the key with this hash, according to the block at `blockAt`.
  */
-export function blockMayHold(page: Uint8Array, blockAt: number, hash: number): boolean {
+export function filterBlockMayContain(page: Uint8Array, blockAt: number, hash: number): boolean {
   // Rehash, so that the bit positions are independent of the choice of block.
   let bits = mixBits(hash ^ 0x9e3779b9);
   for (let i = 0; i < bitsSet; i++) {
@@ -63,7 +63,7 @@ export function blockMayHold(page: Uint8Array, blockAt: number, hash: number): b
 }
 
 /** Returns whether the checksum of a filter page matches. */
-export function isFilterPageSound(page: Buffer, fileOffset: number): boolean {
+export function isFilterPageIntact(page: Buffer, fileOffset: number): boolean {
   const end = page.length - checksumBytes;
   return crc32(page.subarray(0, end), fileOffset >>> 0) === page.readUInt32LE(end);
 }
@@ -72,7 +72,7 @@ export function isFilterPageSound(page: Buffer, fileOffset: number): boolean {
 const hashesPerArray = 16 * 1024;
 
 /** Collects the hashes of a run's keys and builds its Bloom filter. */
-export class FilterBuilder {
+export class BloomFilterBuilder {
   readonly #full: Uint32Array[] = [];
   #last = new Uint32Array(hashesPerArray);
   #lastCount = 0;
@@ -100,7 +100,7 @@ export class FilterBuilder {
     const { blocks } = this;
     const bits = new Uint8Array(blocks * blockBytes);
     for (const hashes of [...this.#full, this.#last.subarray(0, this.#lastCount)]) {
-      for (const hash of hashes) setBits(bits, filterBlock(hash, blocks) * blockBytes, hash);
+      for (const hash of hashes) setBits(bits, filterBlockIndex(hash, blocks) * blockBytes, hash);
       yield bits;
     }
   }

@@ -12,17 +12,17 @@ import { mergeRuns } from "./merge-runs.ts";
 import type { MergeInput } from "./merge-runs.ts";
 import { pickMerge } from "./merge-policy.ts";
 import type { MergePlan } from "./merge-policy.ts";
-import { entryBelow, hiddenSets } from "./partitions.ts";
+import { makeRunEntry, deletedRangesOf } from "./partitions.ts";
 import type { Partition, RunEntry } from "./partitions.ts";
 import type { TreeChange } from "./run-batch.ts";
 import { Run } from "./run.ts";
 import type { RunFiles } from "./run.ts";
 import type { RunInfo } from "./run-writer.ts";
-import type { Versions } from "./versions.ts";
+import type { RunTreeVersions } from "./versions.ts";
 
 export interface RunMergerOptions {
   readonly files: RunFiles;
-  readonly versions: Versions;
+  readonly versions: RunTreeVersions;
   readonly nextId: () => number;
   /**
    * Calls `plan` between two writes and commits its change, if any. Resolves with whether it
@@ -92,7 +92,7 @@ export class RunMerger {
       const input = {
         entries: entries.slice(plan.from, plan.to),
         hasOlder: plan.to < entries.length,
-        newerHidden: hiddenSets(entries.slice(0, plan.from)),
+        newerHidden: deletedRangesOf(entries.slice(0, plan.from)),
       };
       const id = nextId();
       const info = await this.#merge(input, id);
@@ -130,10 +130,10 @@ export class RunMerger {
     const run = new Run(files, info);
     const isDone = await commit(() => {
       const current = versions.newest.partitions.get(prefix)?.entries ?? [];
-      const at = placeOf(merged, current);
+      const at = indexOfRuns(merged, current);
       if (at < 0) return undefined;
       const newer = current.slice(0, at);
-      const output = isEmpty ? [] : [entryBelow(run, hiddenSets(newer))];
+      const output = isEmpty ? [] : [makeRunEntry(run, deletedRangesOf(newer))];
       const entries = [...newer, ...output, ...current.slice(at + merged.length)];
       return {
         partitions: [{ prefix, entries }],
@@ -157,7 +157,7 @@ async function removeFile(files: RunFiles, id: number): Promise<void> {
  * Returns the index at which the merged runs appear consecutively in `current`, or -1 if they no
  * longer do.
  */
-function placeOf(merged: readonly RunEntry[], current: readonly RunEntry[]): number {
+function indexOfRuns(merged: readonly RunEntry[], current: readonly RunEntry[]): number {
   const at = current.findIndex(({ run }) => run === merged[0]?.run);
   return merged.every(({ run }, n) => current[at + n]?.run === run) ? at : -1;
 }

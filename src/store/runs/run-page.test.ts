@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { Page, PageBuilder, pageBytesTarget } from "./run-page.ts";
+import { RunPage, PageBuilder, pageBytesTarget } from "./run-page.ts";
 
 type Entry = readonly [key: string, value: Uint8Array | null];
 
 const fileOffset = 123_456_789_012;
 
-function pageOf(entries: readonly Entry[]): Page {
+function pageOf(entries: readonly Entry[]): RunPage {
   const builder = new PageBuilder();
   for (const [key, value] of entries) builder.add(key, value);
-  const page = Page.parse(Buffer.from(builder.finish(fileOffset)), fileOffset);
+  const page = RunPage.parse(Buffer.from(builder.finish(fileOffset)), fileOffset);
   assert.ok(page !== undefined);
   return page;
 }
@@ -23,7 +23,7 @@ const someEntries = fc
   })
   .map((entries) => entries.sort(([a], [b]) => (a < b ? -1 : 1)));
 
-test("Page returns what was added, and finds the position of every key", () => {
+test("RunPage returns what was added, and finds the position of every key", () => {
   fc.assert(
     fc.property(someEntries, fc.array(aKey), (entries, others) => {
       const page = pageOf(entries);
@@ -48,17 +48,17 @@ test("Page returns what was added, and finds the position of every key", () => {
   );
 });
 
-test("Page.parse() detects every flipped bit, and a page at the wrong offset", () => {
+test("RunPage.parse() detects every flipped bit, and a page at the wrong offset", () => {
   const builder = new PageBuilder();
   for (const key of ["aa", "ab", "b"]) builder.add(key, Buffer.from(`value of ${key}`));
   const bytes = Buffer.from(builder.finish(8192));
-  assert.ok(Page.parse(bytes, 8192) !== undefined);
-  assert.equal(Page.parse(bytes, 4096), undefined);
-  assert.equal(Page.parse(bytes.subarray(0, 3), 8192), undefined);
+  assert.ok(RunPage.parse(bytes, 8192) !== undefined);
+  assert.equal(RunPage.parse(bytes, 4096), undefined);
+  assert.equal(RunPage.parse(bytes.subarray(0, 3), 8192), undefined);
   for (let bit = 0; bit < 8 * bytes.length; bit++) {
     const damaged = Buffer.from(bytes);
     damaged.writeUInt8(damaged.readUInt8(bit >>> 3) ^ (1 << (bit & 7)), bit >>> 3);
-    assert.equal(Page.parse(damaged, 8192), undefined);
+    assert.equal(RunPage.parse(damaged, 8192), undefined);
   }
 });
 
@@ -66,7 +66,7 @@ test("PageBuilder is full at its target size, accepts any value, and can be reus
   const builder = new PageBuilder();
   builder.add("large", Buffer.alloc(1_000_000, 7));
   assert.ok(builder.isFull);
-  const large = Page.parse(Buffer.from(builder.finish(0)), 0);
+  const large = RunPage.parse(Buffer.from(builder.finish(0)), 0);
   assert.equal(large?.value(0)?.length, 1_000_000);
   assert.ok(!builder.isFull);
   let rows = 0;
@@ -76,7 +76,7 @@ test("PageBuilder is full at its target size, accepts any value, and can be reus
   assert.ok(page.length < rows * (13 + 20), "keys share what they begin with");
 });
 
-test("Page.value() of a small value holds no page in memory", () => {
+test("RunPage.value() of a small value holds no page in memory", () => {
   const page = pageOf([
     ["a", Buffer.alloc(10)],
     ["b", Buffer.alloc(5000)],

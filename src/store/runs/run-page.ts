@@ -95,22 +95,22 @@ export class PageBuilder {
 const keyScratch = Buffer.alloc(entryStartMax);
 
 /** A page that was read and checked. Its bytes never change. */
-export class Page {
+export class RunPage {
   readonly bytes: Buffer;
   readonly count: number;
   readonly #offsetsAt: number;
-  // These four fields describe the current entry, which #enter() has decoded.
+  // These four fields describe the current entry, which #decodeEntry() has decoded.
   #shared = 0;
   #suffixAt = 0;
   #suffixBytes = 0;
   #valueCode = 0;
 
   /** Returns the page, or undefined if its checksum does not match. */
-  static parse(bytes: Buffer, fileOffset: number): Page | undefined {
+  static parse(bytes: Buffer, fileOffset: number): RunPage | undefined {
     const end = bytes.length - 4;
     if (end < trailerBytes - 4) return undefined;
     const sum = crc32(bytes.subarray(0, end), fileOffset >>> 0);
-    return sum === bytes.readUInt32LE(end) ? new Page(bytes) : undefined;
+    return sum === bytes.readUInt32LE(end) ? new RunPage(bytes) : undefined;
   }
 
   private constructor(bytes: Buffer) {
@@ -130,7 +130,7 @@ export class Page {
     let highCommon = 0;
     while (low < high) {
       const middle = (low + high) >>> 1;
-      this.#enter(middle * groupEntries);
+      this.#decodeEntry(middle * groupEntries);
       const common = this.#sharedWith(target, lowCommon < highCommon ? lowCommon : highCommon);
       if (this.#isBefore(target, common)) {
         low = middle + 1;
@@ -151,12 +151,12 @@ export class Page {
 
   /** Whether the entry's key is `target`. */
   isAt(entry: number, target: Key): boolean {
-    this.#enter(entry);
+    this.#decodeEntry(entry);
     const shared = this.#shared;
     if (shared + this.#suffixBytes !== target.length) return false;
     if (this.#compareSuffix(target, shared) !== 0) return false;
     if (shared === 0) return true;
-    this.#enter(entry - (entry % groupEntries));
+    this.#decodeEntry(entry - (entry % groupEntries));
     const { bytes } = this;
     const leaderAt = this.#suffixAt;
     for (let i = 0; i < shared; i++) {
@@ -166,13 +166,13 @@ export class Page {
   }
 
   key(entry: number): Key {
-    this.#enter(entry);
+    this.#decodeEntry(entry);
     const { bytes } = this;
     const shared = this.#shared;
     const suffixAt = this.#suffixAt;
     const suffixBytes = this.#suffixBytes;
     if (shared === 0) return bytes.toString("latin1", suffixAt, suffixAt + suffixBytes);
-    this.#enter(entry - (entry % groupEntries));
+    this.#decodeEntry(entry - (entry % groupEntries));
     copyBytes(bytes, { from: this.#suffixAt, length: shared, to: 0 });
     copyBytes(bytes, { from: suffixAt, length: suffixBytes, to: shared });
     return keyScratch.toString("latin1", 0, shared + suffixBytes);
@@ -180,7 +180,7 @@ export class Page {
 
   /** Returns the value, which the caller may keep, or null for a tombstone. */
   value(entry: number): Buffer | null {
-    this.#enter(entry);
+    this.#decodeEntry(entry);
     if (this.#valueCode === 0) return null;
     const length = this.#valueCode - 1;
     const at = this.#suffixAt + this.#suffixBytes;
@@ -197,20 +197,20 @@ export class Page {
    * it.
    */
   view(entry: number): Buffer | null {
-    this.#enter(entry);
+    this.#decodeEntry(entry);
     if (this.#valueCode === 0) return null;
     const at = this.#suffixAt + this.#suffixBytes;
     return this.bytes.subarray(at, at + this.#valueCode - 1);
   }
 
   isTombstone(entry: number): boolean {
-    this.#enter(entry);
+    this.#decodeEntry(entry);
     return this.#valueCode === 0;
   }
 
   /** Returns the offset of an entry's value in `bytes`. The entry must not be a tombstone. */
   valueStart(entry: number): number {
-    this.#enter(entry);
+    this.#decodeEntry(entry);
     return this.#suffixAt + this.#suffixBytes;
   }
 
@@ -222,7 +222,7 @@ export class Page {
     const first = group * groupEntries;
     const end = Math.min(this.count, first + groupEntries);
     for (let entry = first + 1; entry < end; entry++) {
-      this.#enter(entry);
+      this.#decodeEntry(entry);
       // This entry matches the leader at the byte where the target differs, so it also sorts before
       // the target.
       if (this.#shared > common) continue;
@@ -266,7 +266,7 @@ export class Page {
     return this.#suffixBytes - (target.length - from);
   }
 
-  #enter(entry: number): void {
+  #decodeEntry(entry: number): void {
     const { bytes } = this;
     const slot = this.#offsetsAt + entry * offsetBytes;
     let at = (bytes[slot] as number) | ((bytes[slot + 1] as number) << 8);

@@ -28,26 +28,26 @@ import type {
 import type { Key } from "../../base/key.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { ChainedRows } from "../chained-rows.ts";
-import type { RowsPart } from "../chained-rows.ts";
-import type { NameDamage } from "../name-damage.ts";
-import type { Span } from "../range-tombstones.ts";
+import type { ScanOpener } from "../chained-rows.ts";
+import type { DamageNamer } from "../name-damage.ts";
+import type { KeySpan } from "../range-tombstones.ts";
 import {
   isManifestName,
   loadManifest,
-  manifestPath,
+  temporaryManifestPath,
   readManifest,
   saveManifest,
 } from "./manifest.ts";
 import type { Manifest } from "./manifest.ts";
-import { missingRun, refuseLoneRuns } from "./missing-files.ts";
+import { missingRunError, rejectRunsWithoutManifest } from "./missing-files.ts";
 import { partitionGet, partitionOf, partitionRows, Partitions } from "./partitions.ts";
 import type { PartitionRule } from "./partitions.ts";
 import { RunBatch } from "./run-batch.ts";
 import type { TreeChange } from "./run-batch.ts";
 import { RunFiles } from "./run.ts";
 import { RunMerger } from "./run-merger.ts";
-import { Versions } from "./versions.ts";
-import type { Version } from "./versions.ts";
+import { RunTreeVersions } from "./versions.ts";
+import type { RunTreeVersion } from "./versions.ts";
 
 /** If a partition has more runs than this, write() waits for merges to catch up. */
 const runsMax = 40;
@@ -59,7 +59,7 @@ export interface RunTreeOptions {
   readonly cacheBytes?: number;
   /** Called when a merge fails. No data is lost, and the merge is retried later. */
   readonly onMergeError?: (error: unknown) => void;
-  readonly nameDamage?: NameDamage | undefined;
+  readonly nameDamage?: DamageNamer | undefined;
 }
 
 /**
@@ -79,18 +79,18 @@ export async function openRunTree(
   const names = await disk.list(directory);
   let manifest = await loadManifest(files);
   if (manifest === undefined) {
-    refuseLoneRuns(directory, names);
+    rejectRunsWithoutManifest(directory, names);
     manifest = { appliedIndex: logIndex(0), nextId: 1, partitions: new Partitions([]) };
     await saveManifest(files, manifest, 0);
   }
-  await compareNames(files, names, manifest);
+  await reconcileFiles(files, names, manifest);
   return new RunTree(files, manifest, options);
 }
 
 export class RunTree implements BaseTree {
   readonly #files: RunFiles;
   readonly #rules: readonly PartitionRule[];
-  readonly #versions: Versions;
+  readonly #versions: RunTreeVersions;
   #appliedIndex: LogIndex;
   #nextId: number;
   readonly #merger: RunMerger;
@@ -103,7 +103,7 @@ export class RunTree implements BaseTree {
   constructor(files: RunFiles, manifest: Manifest, options: RunTreeOptions) {
     this.#files = files;
     this.#rules = options.rules;
-    this.#versions = new Versions(files, manifest.partitions);
+    this.#versions = new RunTreeVersions(files, manifest.partitions);
     this.#appliedIndex = manifest.appliedIndex;
     this.#nextId = manifest.nextId;
     this.#merger = new RunMerger({
@@ -186,14 +186,14 @@ export class RunTree implements BaseTree {
     this.#files.readers.closeAll();
   }
 
-  #get(version: Version, key: Key): Uint8Array | undefined {
+  #get(version: RunTreeVersion, key: Key): Uint8Array | undefined {
     assert(!this.#isClosed, "Tree must not be read after close()");
     if (key.length === 0 || key.length > keyBytesMax) return undefined;
     const partition = version.partitions.get(partitionOf(this.#rules, key));
     return partition === undefined ? undefined : partitionGet(partition, key);
   }
 
-  *#heldParts(span: Span, options: RangeOptions): IterableIterator<RowsPart> {
+  *#heldParts(span: KeySpan, options: RangeOptions): IterableIterator<ScanOpener> {
     const version = this.#versions.hold();
     try {
       yield* partsOf(version, span, options);
@@ -236,7 +236,7 @@ export class RunTree implements BaseTree {
       if (change.added.length > 0) await disk.syncDirectory(directory);
       await saveManifest(this.#files, manifest, attempt);
     } catch (error) {
-      this.#leftFiles.push(manifestPath(this.#files, attempt));
+      this.#leftFiles.push(temporaryManifestPath(this.#files, attempt));
       for (const run of change.added) this.#leftFiles.push(run.path);
       throw error;
     }
@@ -259,17 +259,17 @@ export class RunTree implements BaseTree {
 }
 
 interface SnapshotReader {
-  get(version: Version, key: Key): Uint8Array | undefined;
-  range(version: Version, span: Span, options: RangeOptions): Iterable<Row>;
-  release(version: Version): void;
-  pinnedBytes(version: Version): number;
+  get(version: RunTreeVersion, key: Key): Uint8Array | undefined;
+  range(version: RunTreeVersion, span: KeySpan, options: RangeOptions): Iterable<Row>;
+  release(version: RunTreeVersion): void;
+  pinnedBytes(version: RunTreeVersion): number;
 }
 
 class RunTreeSnapshot implements TreeSnapshot {
-  #version: Version | undefined;
+  #version: RunTreeVersion | undefined;
   readonly #reader: SnapshotReader;
 
-  constructor(version: Version, reader: SnapshotReader) {
+  constructor(version: RunTreeVersion, reader: SnapshotReader) {
     this.#version = version;
     this.#reader = reader;
   }
@@ -292,13 +292,17 @@ class RunTreeSnapshot implements TreeSnapshot {
     if (version !== undefined) this.#reader.release(version);
   }
 
-  #held(): Version {
+  #held(): RunTreeVersion {
     assert(this.#version !== undefined, "Snapshot must not be read after its release");
     return this.#version;
   }
 }
 
-function* partsOf(version: Version, span: Span, options: RangeOptions): IterableIterator<RowsPart> {
+function* partsOf(
+  version: RunTreeVersion,
+  span: KeySpan,
+  options: RangeOptions,
+): IterableIterator<ScanOpener> {
   const { reverse = false } = options;
   if (span.end !== undefined && span.end <= span.start) return;
   for (const partition of version.partitions.within(span, reverse)) {
@@ -307,7 +311,7 @@ function* partsOf(version: Version, span: Span, options: RangeOptions): Iterable
 }
 
 /** Returns the names of the run files that the manifest in `directory` lists. */
-export async function runNames(disk: Disk, directory: string): Promise<string[]> {
+export async function listRunFiles(disk: Disk, directory: string): Promise<string[]> {
   return [...((await readRunList(disk, directory))?.names ?? [])];
 }
 
@@ -336,7 +340,7 @@ function namesOf({ partitions }: Manifest): Set<string> {
 }
 
 /** Removes files that the manifest does not list. Throws CORRUPTION if a listed file is missing. */
-async function compareNames(
+async function reconcileFiles(
   files: RunFiles,
   names: readonly string[],
   manifest: Manifest,
@@ -345,7 +349,7 @@ async function compareNames(
   const known = namesOf(manifest);
   const there = new Set(names);
   const missing = [...known].find((name) => !there.has(name));
-  if (missing !== undefined) throw missingRun(directory, missing);
+  if (missing !== undefined) throw missingRunError(directory, missing);
   const left = names.filter((name) => !known.has(name) && !isManifestName(name));
   const leftRuns = left.filter((name) => name.endsWith(".run"));
   // Remove temporary manifests that were never renamed.

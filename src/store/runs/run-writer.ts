@@ -18,8 +18,8 @@ import type { Key } from "../../base/key.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { keyBytesMax } from "../base-tree.ts";
 import { encodePointer } from "./page-pointer.ts";
-import { turn } from "./slices.ts";
-import { encodeFilterPage, FilterBuilder, filterPageStarts } from "./run-filter.ts";
+import { yieldToEventLoop } from "./slices.ts";
+import { encodeFilterPage, BloomFilterBuilder, filterPageStarts } from "./run-filter.ts";
 import { encodeFooter } from "./run-footer.ts";
 import type { TreeRoot } from "./run-footer.ts";
 import { PageBuilder, pageBytesTarget } from "./run-page.ts";
@@ -189,7 +189,7 @@ export class RunWriter {
   readonly #file: DiskFile;
   readonly #tail: FileTail;
   readonly #rows: TreeWriter;
-  readonly #filter = new FilterBuilder();
+  readonly #filter = new BloomFilterBuilder();
   #firstKey: Key = "";
   #lastKey: Key = "";
 
@@ -255,7 +255,7 @@ export class RunWriter {
   async #writeFilter(): Promise<number> {
     const offset = this.#tail.position;
     let bits: Uint8Array | undefined;
-    for (bits of this.#filter.fill()) await turn();
+    for (bits of this.#filter.fill()) await yieldToEventLoop();
     if (bits === undefined) return offset;
     for (const first of filterPageStarts(this.#filter.blocks)) {
       this.#tail.append(encodeFilterPage(bits, first, this.#tail.position));

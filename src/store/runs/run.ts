@@ -8,17 +8,22 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { Disk } from "../../ports/disk.ts";
-import type { NameDamage } from "../name-damage.ts";
+import type { DamageNamer } from "../name-damage.ts";
 import { OrderedTree } from "../ordered-tree.ts";
 import type { HiddenRanges } from "../range-tombstones.ts";
 import { PageCache } from "./page-cache.ts";
 import type { CachedPage, PageMap } from "./page-cache.ts";
 import { decodePointer } from "./page-pointer.ts";
 import type { PagePointer } from "./page-pointer.ts";
-import { blockMayHold, filterBlock, filterPage, isFilterPageSound } from "./run-filter.ts";
+import {
+  filterBlockMayContain,
+  filterBlockIndex,
+  locateFilterPage,
+  isFilterPageIntact,
+} from "./run-filter.ts";
 import { decodeFooter, footerBytes } from "./run-footer.ts";
 import type { RunFooter, TreeRoot } from "./run-footer.ts";
-import { Page } from "./run-page.ts";
+import { RunPage } from "./run-page.ts";
 import { RunReaders } from "./run-readers.ts";
 import type { RunInfo } from "./run-writer.ts";
 
@@ -31,7 +36,7 @@ export class RunFiles {
   readonly disk: Disk;
   readonly readers: RunReaders;
   readonly cache: PageCache;
-  nameDamage: NameDamage | undefined;
+  nameDamage: DamageNamer | undefined;
 
   constructor(disk: Disk, directory: string, cacheBytes = cacheBytesDefault) {
     this.disk = disk;
@@ -46,7 +51,7 @@ export class RunFiles {
 }
 
 /** The position of a key in a run: the number of puts, tombstones and bytes that precede it. */
-export interface Rank {
+export interface KeyRank {
   readonly puts: number;
   readonly tombstones: number;
   readonly fileOffset: number;
@@ -56,7 +61,7 @@ export class Run {
   readonly info: RunInfo;
   readonly path: string;
   readonly #files: RunFiles;
-  readonly #pages: PageMap<Page> = new Map();
+  readonly #pages: PageMap<RunPage> = new Map();
   readonly #filterPages: PageMap<{ readonly bytes: Buffer }> = new Map();
   #footer: RunFooter | undefined = undefined;
   #hidden: HiddenRanges | undefined = undefined;
@@ -103,7 +108,7 @@ export class Run {
   }
 
   /** Returns the counts that precede `key`, or the run's totals if `key` is undefined. */
-  rank(key: Key | undefined): Rank {
+  rank(key: Key | undefined): KeyRank {
     const { puts, tombstones, firstKey, lastKey } = this.info;
     if (this.entryCount === 0 || (key !== undefined && key <= firstKey)) {
       return { puts: 0, tombstones: 0, fileOffset: 0 };
@@ -135,7 +140,7 @@ export class Run {
   }
 
   /** Returns a page from the cache or the file. `key` is only used in error messages. */
-  page(offset: number, pageBytes: number, key?: Key): Page {
+  page(offset: number, pageBytes: number, key?: Key): RunPage {
     const cached = this.#pages.get(offset);
     if (cached !== undefined) return used(cached);
     const page = this.readPage(offset, pageBytes, key);
@@ -144,19 +149,19 @@ export class Run {
   }
 
   /** Works like page(), but does not change the cache. Scans and merges use it. */
-  uncachedPage(offset: number, pageBytes: number): Page {
+  uncachedPage(offset: number, pageBytes: number): RunPage {
     const cached = this.#pages.get(offset);
     return cached === undefined ? this.readPage(offset, pageBytes) : cached.page;
   }
 
   /** Reads a page from the file. */
-  readPage(offset: number, pageBytes: number, key?: Key): Page {
+  readPage(offset: number, pageBytes: number, key?: Key): RunPage {
     return this.checkedPage(this.#read(offset, pageBytes), offset, key);
   }
 
   /** Parses a page, and throws CORRUPTION if its checksum does not match. */
-  checkedPage(bytes: Buffer, offset: number, key?: Key): Page {
-    const page = Page.parse(bytes, offset);
+  checkedPage(bytes: Buffer, offset: number, key?: Key): RunPage {
+    const page = RunPage.parse(bytes, offset);
     if (page !== undefined) return page;
     throw this.#corruption(`the checksum of the page at ${offset} does not match`, { offset, key });
   }
@@ -164,9 +169,9 @@ export class Run {
   /** Reads and verifies the filter page that contains `block`. */
   filterPage(block: number, key?: Key): Buffer {
     const { filterOffset, filterBlocks: blocks } = this.footer;
-    const { offset, length } = filterPage(block, { offset: filterOffset, blocks });
+    const { offset, length } = locateFilterPage(block, { offset: filterOffset, blocks });
     const bytes = this.#read(offset, length);
-    if (isFilterPageSound(bytes, offset)) return bytes;
+    if (isFilterPageIntact(bytes, offset)) return bytes;
     throw this.#corruption(`the checksum of the filter at ${offset} does not match`, {
       offset,
       key,
@@ -182,14 +187,14 @@ export class Run {
 
   #mayHold(key: Key, hash: number): boolean {
     const { filterOffset: offset, filterBlocks: blocks } = this.footer;
-    const block = filterBlock(hash, blocks);
-    const place = filterPage(block, { offset, blocks });
+    const block = filterBlockIndex(hash, blocks);
+    const place = locateFilterPage(block, { offset, blocks });
     let cached = this.#filterPages.get(place.offset);
     if (cached === undefined) {
       const bytes = this.filterPage(block, key);
       cached = this.#files.cache.add(this.#filterPages, place.offset, { bytes });
     }
-    return blockMayHold(used(cached).bytes, place.blockAt, hash);
+    return filterBlockMayContain(used(cached).bytes, place.blockAt, hash);
   }
 
   #readFooter(): RunFooter {

@@ -5,11 +5,14 @@ const sliceRows = 500;
 const sliceBytes = 256 * 1024;
 
 /** Counts rows and bytes to decide when to yield to the event loop. */
-export class Slices {
+export class SliceCounter {
   #rows = 0;
   #bytes = 0;
 
-  /** Counts one row, and returns whether the slice is over and the caller should await turn(). */
+  /**
+   * Counts one row, and returns whether the slice is over and the caller should await
+   * yieldToEventLoop().
+   */
   isDone(bytes: number): boolean {
     this.#rows++;
     this.#bytes += bytes;
@@ -21,6 +24,6 @@ export class Slices {
 }
 
 /** Resolves in the next tick of the event loop, so that waiting work can run. */
-export function turn(): Promise<void> {
+export function yieldToEventLoop(): Promise<void> {
   return new Promise((resolve) => nextTurn(resolve));
 }

@@ -6,7 +6,7 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { loadManifest } from "./manifest.ts";
-import { missingRun, refuseLoneRuns, refuseWithoutManifest } from "./missing-files.ts";
+import { missingRunError, rejectRunsWithoutManifest, requireManifest } from "./missing-files.ts";
 import { partitionRows, partitionSpan } from "./partitions.ts";
 import type { Partition } from "./partitions.ts";
 import { decodePointer } from "./page-pointer.ts";
@@ -14,7 +14,7 @@ import { filterPageStarts } from "./run-filter.ts";
 import { RunFiles } from "./run.ts";
 import type { Run } from "./run.ts";
 import type { TreeRoot } from "./run-footer.ts";
-import { Slices, turn } from "./slices.ts";
+import { SliceCounter, yieldToEventLoop } from "./slices.ts";
 
 export interface RunTreeReport {
   readonly rows: number;
@@ -39,9 +39,9 @@ export async function verifyRunTree(
   const check = new RunTreeCheck(directory, names);
   const files = new RunFiles(disk, directory);
   try {
-    await refuseWithoutManifest(disk, directory, appliedIndex);
+    await requireManifest(disk, directory, appliedIndex);
     const manifest = await loadManifest(files);
-    if (manifest === undefined) refuseLoneRuns(directory, names);
+    if (manifest === undefined) rejectRunsWithoutManifest(directory, names);
     for (const partition of manifest?.partitions.all() ?? []) await check.partition(partition);
   } catch (error) {
     check.report(error);
@@ -56,7 +56,7 @@ class RunTreeCheck implements RunTreeReport {
   bytes = 0;
   readonly byFirstByte = new Map<number, { rows: number; bytes: number }>();
   readonly faults: string[] = [];
-  readonly #slices = new Slices();
+  readonly #slices = new SliceCounter();
   readonly #directory: string;
   readonly #names: ReadonlySet<string>;
 
@@ -81,14 +81,14 @@ class RunTreeCheck implements RunTreeReport {
 
   async #run(run: Run): Promise<void> {
     const name = `${run.id}.run`;
-    if (!this.#names.has(name)) return this.report(missingRun(this.#directory, name));
+    if (!this.#names.has(name)) return this.report(missingRunError(this.#directory, name));
     try {
       const { rows, ranges, filterBlocks } = run.footer;
       await this.#pages(run, rows);
       await this.#pages(run, ranges);
       for (const block of filterPageStarts(filterBlocks)) {
         this.#try(() => run.filterPage(block));
-        if (this.#slices.isDone(0)) await turn();
+        if (this.#slices.isDone(0)) await yieldToEventLoop();
       }
     } catch (error) {
       this.report(error);
@@ -98,7 +98,7 @@ class RunTreeCheck implements RunTreeReport {
   async #pages(run: Run, { offset, pageBytes, depth }: TreeRoot): Promise<void> {
     if (pageBytes === 0) return;
     const page = this.#try(() => run.readPage(offset, pageBytes));
-    if (this.#slices.isDone(pageBytes)) await turn();
+    if (this.#slices.isDone(pageBytes)) await yieldToEventLoop();
     if (page === undefined || depth === 0) return;
     for (let entry = 0; entry < page.count; entry++) {
       const child = decodePointer(page.bytes, page.valueStart(entry));
@@ -116,7 +116,7 @@ class RunTreeCheck implements RunTreeReport {
         sum.rows++;
         sum.bytes += key.length + value.length;
       }
-      if (this.#slices.isDone(value.length)) await turn();
+      if (this.#slices.isDone(value.length)) await yieldToEventLoop();
     }
   }
 

@@ -7,7 +7,7 @@ import type { Partitions } from "./partitions.ts";
 import type { Run, RunFiles } from "./run.ts";
 
 /** The state of a run tree between two commits. */
-export interface Version {
+export interface RunTreeVersion {
   readonly number: number;
   readonly partitions: Partitions;
 }
@@ -20,9 +20,9 @@ interface Retired {
   readonly until: number;
 }
 
-export class Versions {
+export class RunTreeVersions {
   readonly #files: RunFiles;
-  #newest: Version;
+  #newest: RunTreeVersion;
   readonly #holders = new Map<number, number>();
   readonly #firstVersion = new WeakMap<Run, number>();
   #retired: Retired[] = [];
@@ -33,7 +33,7 @@ export class Versions {
     this.#newest = { number: 0, partitions };
   }
 
-  get newest(): Version {
+  get newest(): RunTreeVersion {
     return this.#newest;
   }
 
@@ -45,7 +45,7 @@ export class Versions {
   }
 
   /** Returns the size of the files that are part of this version but not of the newest version. */
-  pinnedBytes({ number }: Version): number {
+  pinnedBytes({ number }: RunTreeVersion): number {
     let bytes = 0;
     for (const { run, from, until } of this.#retired) {
       if (number >= from && number < until) bytes += run.info.fileBytes;
@@ -68,13 +68,13 @@ export class Versions {
     this.#removeUnheld();
   }
 
-  hold(): Version {
+  hold(): RunTreeVersion {
     const { number } = this.#newest;
     this.#holders.set(number, (this.#holders.get(number) ?? 0) + 1);
     return this.#newest;
   }
 
-  release({ number }: Version): void {
+  release({ number }: RunTreeVersion): void {
     const holders = must(this.#holders.get(number)) - 1;
     if (holders > 0) {
       this.#holders.set(number, holders);

@@ -1,8 +1,8 @@
 /** Declares the calls between shards that concern points, and maps series to shards. */
 import { SLOTS } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
-import type { Links, Service } from "../../../cluster/links.ts";
-import type { SlotMap, StoredMap } from "../../../cluster/slot-map.ts";
+import type { Links, LinkService } from "../../../cluster/links.ts";
+import type { SlotMap, StoredSlotMap } from "../../../cluster/slot-map.ts";
 import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { ExportedPiece, ExportRequest } from "../../../models/series/points/export-points.ts";
@@ -30,7 +30,7 @@ export interface PointCalls {
   empty(what: EmptySeries): Uint32Array;
   export(request: ExportRequest): ExportedPiece;
   /** Deletes the points of all series that the shard does not own in this map. */
-  keepOnly(map: StoredMap): void;
+  keepOnly(map: StoredSlotMap): void;
   /** Returns the stored bytes of each retention policy, by policy id. */
   bytes(): ReadonlyMap<number, number>;
   /** Opens a snapshot of the shard's points, under an id that the caller chooses. */
@@ -41,7 +41,7 @@ export interface PointCalls {
 
 export interface PointLinks {
   readonly links: Links;
-  readonly service: Service<PointCalls>;
+  readonly service: LinkService<PointCalls>;
 }
 
 const SLOT_BITS = Math.log2(SLOTS);

@@ -1,6 +1,6 @@
 /** Opens a snapshot of each shard's points, for a statement that runs on the meta shard. */
 import type { CancelSignal } from "../../../base/cancellation.ts";
-import type { Service } from "../../../cluster/links.ts";
+import type { LinkService } from "../../../cluster/links.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import type { Answer, PointViews } from "./point-views.ts";
 import { readerOf } from "./point-calls.ts";
@@ -15,7 +15,7 @@ interface WantedViews {
 }
 
 export async function openViews(
-  service: Service<PointCalls>,
+  service: LinkService<PointCalls>,
   { map, view, signal }: WantedViews,
 ): Promise<PointViews> {
   signal.throwIfAborted();

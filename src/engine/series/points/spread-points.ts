@@ -7,8 +7,8 @@
 import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { allApplied } from "../../../base/outcome.ts";
-import { shardDown } from "../../../cluster/links.ts";
-import type { Service } from "../../../cluster/links.ts";
+import { shardDownError } from "../../../cluster/links.ts";
+import type { LinkService } from "../../../cluster/links.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import { paceOn } from "../../../influxql/select/plan/pacer.ts";
 import type { Pace } from "../../../influxql/select/plan/pacer.ts";
@@ -137,11 +137,11 @@ export class SpreadPoints implements PointStore {
    * Resolves with the call interface when the shards are up. Throws if a shard does not start in
    * time.
    */
-  async reach(shards = this.#map.shards): Promise<Service<PointCalls>> {
+  async reach(shards = this.#map.shards): Promise<LinkService<PointCalls>> {
     const { links, service } = await this.#linked;
     for (const shard of shards) {
       await links.whenUp(shard);
-      if (links.to(shard) === undefined) throw shardDown(shard);
+      if (links.to(shard) === undefined) throw shardDownError(shard);
     }
     return service;
   }
@@ -252,12 +252,14 @@ export class SpreadPoints implements PointStore {
    * Waits until the outbox is drained and the shards are up. Calls made immediately afterwards can
    * rely on the current map, because drops caused by a later map follow them over the same links.
    */
-  async #drainedAndReached(): Promise<Service<PointCalls>> {
+  async #drainedAndReached(): Promise<LinkService<PointCalls>> {
     if (!this.#isCopy) await this.outbox.drained();
     return this.reach();
   }
 
-  async #askAll<T>(ask: (service: Service<PointCalls>, shard: number) => Promise<T>): Promise<T[]> {
+  async #askAll<T>(
+    ask: (service: LinkService<PointCalls>, shard: number) => Promise<T>,
+  ): Promise<T[]> {
     const service = await this.#drainedAndReached();
     return Promise.all(this.#map.shards.map((shard) => ask(service, shard)));
   }

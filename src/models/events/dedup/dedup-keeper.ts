@@ -188,7 +188,8 @@ export class DedupKeeper {
   }
 
   #freeze(): void {
-    // If only repeated ids were published, there may be no table to write, so store the coverage here.
+    // If only repeated ids were published, there may be no table to write, so store the coverage
+    // here.
     if (!this.index.freeze() && this.index.backlog === 0) this.#shard.run(this.#coverage());
     this.#isFreezeDue = false;
   }
@@ -224,7 +225,8 @@ export class DedupKeeper {
       this.#addBlock(view, topic, { partition, block: new Block(row, blockKeyOffset(key)) });
       isRead = true;
     }
-    // Mark the partition last, so that a table that fills up in the loop does not record its coverage.
+    // Mark the partition last, so that a table that fills up in the loop does not record its
+    // coverage.
     if (isRead) this.#touched.add(partition);
   }
 

@@ -1,7 +1,7 @@
 /** Implements EVAL, EVALSHA, FCALL, their read-only forms, and SCRIPT. */
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
-import { RowsLocked } from "../../../shard/spread.ts";
+import { RowsLockedError } from "../../../shard/spread.ts";
 import { countedKeys } from "../command-keys.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -117,7 +117,7 @@ function evaluate(
     if (router === undefined || !needsOtherShards(error)) throw error;
     if (session.isAtomic) throw new OnOtherShard();
     reply.rewind(length);
-    if (!(error instanceof RowsLocked) || reruns >= RERUNS_MAX) {
+    if (!(error instanceof RowsLockedError) || reruns >= RERUNS_MAX) {
       const shard = error instanceof OnOtherShard ? error.shard : undefined;
       const whole = shard === undefined ? undefined : { shard, args: evaluation.words };
       return router.spreadScript(evaluation, whole).then((all) => reply.raw(all));

@@ -4,7 +4,7 @@
  * meta shard.
  */
 import { orUndefined } from "../../../base/or-undefined.ts";
-import { META } from "../../../cluster/slot-map.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { SentCommand } from "../command.ts";
 import { shardOfCursor } from "../documents/bucket-cursors.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -33,7 +33,7 @@ export interface BucketPlace {
 export class BucketPlaces {
   /** The shard to which the last command on each bucket was sent. */
   readonly #last = new Map<string, number>();
-  readonly #used = new Set([META]);
+  readonly #used = new Set([META_SHARD]);
 
   placeOf(parts: Parts, command: SentCommand): BucketPlace {
     const { session, server } = parts.client;
@@ -43,12 +43,12 @@ export class BucketPlaces {
     }
     const bucket = String(args[0]);
     const found = orUndefined(() => server.engine.documents.findBucket(session.context, bucket));
-    const [first = META, other] = found?.layout.shards ?? [];
-    const shard = other === undefined ? first : META;
+    const [first = META_SHARD, other] = found?.layout.shards ?? [];
+    const shard = other === undefined ? first : META_SHARD;
     const isWrite = spec.flags.includes("write");
-    const mayCreate = found === undefined && isWrite && (this.#last.get(bucket) ?? 1) > META;
+    const mayCreate = found === undefined && isWrite && (this.#last.get(bucket) ?? 1) > META_SHARD;
     // A read on the meta shard may target a view, which reads other buckets.
-    const isNarrow = shard !== META || isWrite;
+    const isNarrow = shard !== META_SHARD || isWrite;
     return { shard, isNarrow, bucket, last: mayCreate ? UNKNOWN : shard };
   }
 
@@ -74,7 +74,7 @@ export class BucketPlaces {
 
   /** Runs BUCKET.CURSORS on every shard that the client has used, and merges the replies. */
   readonly listCursors = async (parts: Parts, command: SentCommand, reply: ReplyWriter) => {
-    const shards = [...this.#used].filter((shard) => shard === META || parts.links.to(shard));
+    const shards = [...this.#used].filter((shard) => shard === META_SHARD || parts.links.to(shard));
     const replies = await Promise.all(shards.map((shard) => parts.part(shard, command)));
     const error = firstError(replies);
     if (error !== undefined) return reply.raw(error);
@@ -102,7 +102,7 @@ export function chooseCursorHome(parts: Parts, { spec }: SentCommand, shard: num
  * Returns the shard of a command's cursor. If that shard is down, the meta shard reports the error.
  */
 export function cursorShard({ links, client }: Parts, { spec, args }: SentCommand): number {
-  if (spec.name !== "BUCKET.ADVANCE" && spec.name !== "BUCKET.CLOSE") return META;
+  if (spec.name !== "BUCKET.ADVANCE" && spec.name !== "BUCKET.CLOSE") return META_SHARD;
   const shard = shardOfCursor(client, Number(String(args[1])));
-  return links.to(shard) === undefined ? META : shard;
+  return links.to(shard) === undefined ? META_SHARD : shard;
 }

@@ -1,6 +1,6 @@
 /** Runs each callback once the client's earlier commands have completed and are durable. */
 import { Fifo } from "../../../base/fifo.ts";
-import type { Pending } from "../../../shard/batch.ts";
+import type { PendingWrites } from "../../../shard/batch.ts";
 
 /** A sequence of consecutive commands that were forwarded to another shard. */
 export interface Forwarded {
@@ -10,13 +10,13 @@ export interface Forwarded {
 
 interface Follower {
   /** The log record that contains the client's earlier writes on the local shard. */
-  readonly record: Pending | undefined;
+  readonly record: PendingWrites | undefined;
   readonly run: () => void;
 }
 
 export class CommandOrder {
   readonly #entries = new Fifo<Forwarded | Follower>();
-  #awaited: Pending | undefined;
+  #awaited: PendingWrites | undefined;
 
   add(entry: Forwarded | Follower): void {
     this.#entries.push(entry);
@@ -33,7 +33,7 @@ export class CommandOrder {
     }
   };
 
-  #waitsFor(record: Pending | undefined): boolean {
+  #waitsFor(record: PendingWrites | undefined): boolean {
     const pending = record?.state === "pending" ? record : undefined;
     if (pending !== this.#awaited) pending?.settled.then(this.advance, this.advance);
     this.#awaited = pending;

@@ -1,7 +1,7 @@
 /** Runs a command on all shards or in all processes, and merges the replies. */
 import { globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
-import { META } from "../../../cluster/slot-map.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { allEnded } from "../../../engine/common/all-ended.ts";
 import type { ListedSlice } from "../../../sharding/transactions/key-operations.ts";
 import { KeyPlan, sliceOver } from "../../../sharding/keys/several-keys.ts";
@@ -118,8 +118,8 @@ export async function inAllProcesses(
 
 /** Runs CONFIG SET everywhere. The meta shard validates the values, and alone stores a password. */
 async function configure(parts: Parts, command: SentCommand, reply: ReplyWriter): Promise<void> {
-  await parts.links.whenUp(META);
-  throwIfError([await parts.part(META, command)]);
+  await parts.links.whenUp(META_SHARD);
+  throwIfError([await parts.part(META_SHARD, command)]);
   const words = command.args.slice(1).map(String);
   const settings = words.flatMap((name, at) => {
     const isName = at % 2 === 0 && name.toLowerCase() !== "requirepass";

@@ -2,7 +2,7 @@
  * Forwards the commands of one client to other shards. Pipelined commands do not wait for each
  * other: each reserves a position in the connection's output, which its reply fills on arrival.
  */
-import { shardDown } from "../../../cluster/links.ts";
+import { shardDownError } from "../../../cluster/links.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { Shards } from "../../../sharding/shards.ts";
 import type { ExpectedReplies, RespClient, SentCommand } from "../command.ts";
@@ -119,7 +119,7 @@ export class Forwarder {
   guestOn(shard: number): RemoteGuest {
     const known = this.#remotes[shard];
     if (known !== undefined && !known.isLost) return known;
-    if (this.#host.shards.links.to(shard) === undefined) throw shardDown(shard);
+    if (this.#host.shards.links.to(shard) === undefined) throw shardDownError(shard);
     this.coordinator.reach(shard);
     return (this.#remotes[shard] = this.#host.remoteOf(
       this.#client,

@@ -5,7 +5,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import { keySlot } from "../../../base/crc16.ts";
-import type { Service } from "../../../cluster/links.ts";
+import type { LinkService } from "../../../cluster/links.ts";
 import type { NodeCopies } from "../../../sharding/copies/node-copies.ts";
 import { ConnectedClient } from "../client.ts";
 import type {
@@ -43,7 +43,7 @@ interface Calls {
 export class CopyReads implements OldReads {
   readonly #copies: NodeCopies;
   readonly #refresh: () => void;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
 
   /**
    * Must be called before the replicas start. `refresh` updates this process's view of the keys.

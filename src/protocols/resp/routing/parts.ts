@@ -1,7 +1,7 @@
 /** Holds the per-client state that commands need to run on other shards. */
 import { keySlot } from "../../../base/crc16.ts";
 import type { Links } from "../../../cluster/links.ts";
-import { META } from "../../../cluster/slot-map.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { FoundLocks } from "../../../sharding/keys/found-locks.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { Shards } from "../../../sharding/shards.ts";
@@ -69,7 +69,7 @@ export class Parts implements Here {
       owner = own;
     }
     // A script without keys runs on the meta shard, where it can use events and documents.
-    return owner ?? (command.spec.group === "scripting" ? META : this.links.own);
+    return owner ?? (command.spec.group === "scripting" ? META_SHARD : this.links.own);
   }
 
   /** The shard that has the ordered map of the client's namespace. */

@@ -3,7 +3,7 @@
  * shard as a batch, and passes each reply to its waiter.
  */
 import { Fifo } from "../../../base/fifo.ts";
-import { lostAnswer } from "../../../cluster/link.ts";
+import { lostResponseError } from "../../../cluster/link.ts";
 import type { WaitEnd } from "../../clients.ts";
 import type { Message, NamedConsumption, RespClient, SentCommand } from "../command.ts";
 import { sendMessage } from "../messages.ts";
@@ -94,7 +94,7 @@ export class RemoteGuest implements GuestOutput {
   ask(command: Omit<SentCommand, "spec">, sending: Sending): Promise<Buffer> {
     this.send(command, sending);
     return new Promise((take, reject) => {
-      this.expect({ left: 1, isHeld: false, take, lost: () => reject(lostAnswer()) });
+      this.expect({ left: 1, isHeld: false, take, lost: () => reject(lostResponseError()) });
     });
   }
 

@@ -8,7 +8,7 @@
  * after a script that may use undeclared keys. PUBLISH and key notifications are delayed instead;
  * see messages.ts and hold-if-overtaking.ts.
  */
-import { META } from "../../../cluster/slot-map.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { Transactions } from "../../../engine/sessions/session.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { SpreadWaits } from "../../../sharding/keys/spread-waits.ts";
@@ -127,7 +127,7 @@ export class Router implements CommandRouter {
     if (route === "keys") return this.#onKeys(command, reply);
     if (route === "map")
       return this.#onShard(this.#executor.state.parts.ownerOfMap, command, reply);
-    if (route === "meta") return this.#onShard(META, command, reply);
+    if (route === "meta") return this.#onShard(META_SHARD, command, reply);
     const { existingState } = this.#executor;
     if (existingState !== undefined) existingState.parts.forwarder.context++;
     if (route === "keyspace") return this.#onKeyspace(command, reply);
@@ -195,7 +195,7 @@ export class Router implements CommandRouter {
         new DeferredCommand(parts, command).queue(reply),
       );
     }
-    return this.#onShard(isHere ? parts.links.own : (owner ?? META), command, reply);
+    return this.#onShard(isHere ? parts.links.own : (owner ?? META_SHARD), command, reply);
   }
 
   #onDocuments(command: CountedCommand, reply: ReplyWriter): Done {
@@ -204,7 +204,7 @@ export class Router implements CommandRouter {
     const route = buckets.placeOf(parts, command);
     const { shard, isNarrow } = route;
     const isList = command.spec.name === "BUCKET.CURSORS" && buckets.isSpread;
-    const isOfMeta = shard === META && (!isNarrow || this.#lastRoute !== "bucket");
+    const isOfMeta = shard === META_SHARD && (!isNarrow || this.#lastRoute !== "bucket");
     const ready =
       (isList || buckets.hasChanged(route) ? this.#waitForRoute("all") : undefined) ??
       this.#waitForRoute(isOfMeta ? "meta" : isNarrow ? "bucket" : "cursor") ??
@@ -220,7 +220,7 @@ export class Router implements CommandRouter {
     const client = this.#client;
     const { parts } = this.#executor.state;
     if (client.server.redirects && routesItself(client)) checkSlots(client, [command]);
-    if (command.spec.group === "scripting") client.cursorHome ??= META;
+    if (command.spec.group === "scripting") client.cursorHome ??= META_SHARD;
     const shard = parts.ownerOf(command);
     const idle = this.#inOrder(shard, command);
     if (idle !== undefined) return this.#retryAfter(idle, command, reply);
@@ -356,7 +356,7 @@ export class Router implements CommandRouter {
       if (queue !== undefined) watches.clear();
       return runCommand(client, command, reply);
     }
-    client.cursorHome ??= META;
+    client.cursorHome ??= META_SHARD;
     // A command on events or documents that follows must wait for the writes of this EXEC.
     this.#lastRoute = "keys";
     return routeExec(this.#executor, { command, queue }, reply);

@@ -4,7 +4,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
-import type { Service } from "../../../cluster/links.ts";
+import type { LinkService } from "../../../cluster/links.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import type { Shards } from "../../../sharding/shards.ts";
 import type { WaitEnd } from "../../clients.ts";
@@ -25,7 +25,7 @@ import { RemoteGuest } from "./remote-guest.ts";
 import { Router } from "./router.ts";
 import type { RouterHost } from "./router.ts";
 import { SharedClients } from "./shared-clients.ts";
-import { byProcess } from "../../../cluster/links.ts";
+import { createPerShard } from "../../../cluster/links.ts";
 import { deliver } from "../messages.ts";
 import { portableError } from "../transaction-failure.ts";
 
@@ -49,7 +49,7 @@ export class Routing implements RespRouting, RouterHost {
    * The server for proxied sessions. It has no limits, because the client's process enforces them.
    */
   readonly #server: ListeningServer;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /** The proxied sessions on this shard, indexed by the client's process and number. */
   readonly #guests: Map<number, Guest>[];
   readonly #remotes: Map<number, RemoteGuest>[];
@@ -62,9 +62,9 @@ export class Routing implements RespRouting, RouterHost {
     this.shards = shards;
     this.#server = new ListeningServer({ ...options, limits: undefined, routing: undefined });
     this.shared = new SharedClients(links, this.#server);
-    this.#guests = byProcess(() => new Map());
-    this.#remotes = byProcess(() => new Map());
-    this.#slabs = byProcess(() => new ReplySlab());
+    this.#guests = createPerShard(() => new Map());
+    this.#remotes = createPerShard(() => new Map());
+    this.#slabs = createPerShard(() => new ReplySlab());
     this.#service = links.offer<Calls>("resp", {
       take: (from, client, batch) => this.#guest(from, client, batch).take(batch),
       read: (from, client, bytes) => this.#guests[from]?.get(client)?.read(bytes),

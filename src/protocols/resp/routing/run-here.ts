@@ -1,7 +1,7 @@
 /** Runs commands on this process's shard, for local clients and for proxied sessions. */
 import { must } from "../../../base/assert.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
-import { META } from "../../../cluster/slot-map.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
 import type { Branch } from "../../../sharding/transactions/branch.ts";
 import type { KeyNeed } from "../../../sharding/transactions/command-admission.ts";
@@ -103,8 +103,9 @@ function checkTopics(client: RespClient, commands: readonly SentCommand[]): void
   if (commands.every((each) => !changesEvents(each) || canChangeHere(client, each))) return;
   // A router of the previous release would pass this internal error on to its client.
   const { topics, branches, links } = must(client.router?.shards);
-  const [process = META] = branches.clientOf(client.session.keysContext) ?? [];
-  if (links.own !== META || !topics.places.runsEarlierRelease(process)) throw new OnOtherShard();
+  const [process = META_SHARD] = branches.clientOf(client.session.keysContext) ?? [];
+  if (links.own !== META_SHARD || !topics.places.runsEarlierRelease(process))
+    throw new OnOtherShard();
 }
 
 function needOf(commands: readonly SentCommand[], version: number): KeyNeed {

@@ -9,8 +9,8 @@ import { isCronosError } from "../../../base/errors.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
-import { META } from "../../../cluster/slot-map.ts";
-import { RowsLocked } from "../../../shard/spread.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
+import { RowsLockedError } from "../../../shard/spread.ts";
 import { locksNeeded } from "../../../sharding/links/own-shard.ts";
 import { branchOf } from "../../../sharding/transactions/branch.ts";
 import type { RespClient, SentCommand } from "../command.ts";
@@ -41,13 +41,13 @@ export class OnOtherShard extends TransactionError {
 
 /** Whether a script failed only because of sharding, and should be rerun. */
 export function needsOtherShards(error: unknown): boolean {
-  if (error instanceof OnOtherShard || error instanceof RowsLocked) return true;
+  if (error instanceof OnOtherShard || error instanceof RowsLockedError) return true;
   if (!isCronosError(error)) return false;
   return error.details["isMoving"] === true || error.details["why"] === locksNeeded;
 }
 
 /**
- * Throws OnOtherShard if a script's command needs another shard, or RowsLocked if its keys are
+ * Throws OnOtherShard if a script's command needs another shard, or RowsLockedError if its keys are
  * locked.
  */
 export function checkIsLocal(client: RespClient, command: SentCommand, declared: Declared): void {
@@ -73,7 +73,7 @@ export function checkIsLocal(client: RespClient, command: SentCommand, declared:
     branch.admission.require({ ...need, keys: undefined }, []);
   } else if (changesEvents(command)) {
     checkTopic(client, command, declared);
-  } else if (place === "meta" && own !== META) {
+  } else if (place === "meta" && own !== META_SHARD) {
     throw new OnOtherShard();
   }
 }
@@ -84,7 +84,7 @@ export function checkIsLocal(client: RespClient, command: SentCommand, declared:
  */
 function checkTopic(client: RespClient, command: SentCommand, { keys }: Declared): void {
   const { topics, links } = must(client.router?.shards);
-  const isMeta = links.own === META;
+  const isMeta = links.own === META_SHARD;
   const hasKeys = keys.length > 0;
   // A script with keys outside the meta shard always gets the reply QUEUED, wherever the topic is.
   if ((isMeta || !hasKeys) && canChangeHere(client, command)) return;
@@ -93,5 +93,5 @@ function checkTopic(client: RespClient, command: SentCommand, { keys }: Declared
     command,
     orUndefined(() => client.session.namespace.id),
   );
-  throw new OnOtherShard(isMeta && !hasKeys && shard !== META ? shard : undefined);
+  throw new OnOtherShard(isMeta && !hasKeys && shard !== META_SHARD ? shard : undefined);
 }

@@ -4,7 +4,7 @@
  * process that owns it.
  */
 import type { Key } from "../../../base/key.ts";
-import type { Links, Service } from "../../../cluster/links.ts";
+import type { Links, LinkService } from "../../../cluster/links.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import type { ScanCursors } from "../../../engine/keys/scan-cursors.ts";
 import { invalidateFor } from "../client-tracking.ts";
@@ -27,7 +27,7 @@ export class SharedClients {
   readonly ports: (ShardPort | undefined)[] = [];
   readonly cursors: ScanCursors;
   readonly #links: Links;
-  readonly #service: Service<Calls>;
+  readonly #service: LinkService<Calls>;
   /**
    * The settings changed by CONFIG SET. A restarted process receives them from the other processes.
    */

@@ -12,7 +12,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
-import { META } from "../../../cluster/slot-map.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { namespaceIn } from "../../../engine/keys/assumed-namespace.ts";
 import { notDone, notRun, voided } from "../../../sharding/links/own-shard.ts";
 import { KeyPlan } from "../../../sharding/keys/several-keys.ts";
@@ -85,7 +85,7 @@ export class SpreadExec {
       const isOfMeta = isScript ? keyNames(command).length === 0 : place === "meta";
       const isOfTopic = changesEvents(command);
       if (isOfTopic) this.plan.addShard(shardOfChange(parts.shards.topics, command, id));
-      else if (isOfMeta) this.plan.addShard(META);
+      else if (isOfMeta) this.plan.addShard(META_SHARD);
       this.mayNeedOthers ||= isScript || isOfTopic;
       this.needsSteps ||= isOfTopic && name !== client.session.namespaceName;
       const isData = place.startsWith("key") || place === "map" || place === "meta";
@@ -223,17 +223,17 @@ export class SpreadExec {
 
   async #defer(command: CountedCommand): Promise<Buffer> {
     const parts = this.#parts;
-    if (changesEvents(command) && !parts.shards.topics.places.runsEarlierRelease(META)) {
+    if (changesEvents(command) && !parts.shards.topics.places.runsEarlierRelease(META_SHARD)) {
       orUndefined(() => new DeferredCommand(parts, command).mention());
     }
     // Count it as a write, so that the keys stay locked and consistent with what it reads at
     // commit.
-    parts.coordinator.use(META, true);
-    if (parts.links.own === META) {
+    parts.coordinator.use(META_SHARD, true);
+    if (parts.links.own === META_SHARD) {
       runAtCommit(parts, command);
       return Buffer.alloc(0);
     }
-    const answer = await parts.forwarder.ask(META, command, "commit");
+    const answer = await parts.forwarder.ask(META_SHARD, command, "commit");
     if (firstError([answer]) === undefined) return answer;
     throw errorOfReply(answer);
   }
@@ -257,7 +257,7 @@ export class SpreadExec {
     if (place === "map") return this.#parts.ownerOfMap;
     if (place === "keyspace") return routesItself(client) ? links.own : SEVERAL;
     if (this.#isOnBuckets(command)) return cursorShard(this.#parts, command);
-    return place === "meta" ? META : undefined;
+    return place === "meta" ? META_SHARD : undefined;
   }
 
   /**

@@ -9,7 +9,7 @@
  * other data or on the whole keyspace ends the run, and is sent to its shards as in BEGIN … COMMIT.
  */
 import { CronosError } from "../../../base/errors.ts";
-import { META } from "../../../cluster/slot-map.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { ScriptHost } from "../../../engine/scripts/redis-library.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
@@ -49,7 +49,7 @@ export function spreadScript(parts: Parts, call: ScriptCall): Promise<Buffer> {
   const plan = (): KeyPlan => {
     const keys = new KeyPlan(coordinator);
     keys.isWrite = !call.isReadOnly;
-    if (call.keys.length === 0) keys.addShard(META);
+    if (call.keys.length === 0) keys.addShard(META_SHARD);
     return keys.addKeys(coordinator.idOf(client.session.namespaceName) ?? 0, call.keys);
   };
   const run = (work: SpreadWork) => new SpreadScript(parts, work, call).complete(seed);
@@ -233,7 +233,7 @@ class SpreadScript implements ScriptHost {
         throw error;
       });
     }
-    const shard = place === "map" ? parts.ownerOfMap : META;
+    const shard = place === "map" ? parts.ownerOfMap : META_SHARD;
     await coordinator.join(shard);
     coordinator.use(shard, isWrite(command));
     return parts.part(shard, command);
@@ -246,7 +246,7 @@ class SpreadScript implements ScriptHost {
   async #changeEvents(command: CountedCommand): Promise<Buffer> {
     const { client, coordinator } = this.#parts;
     const { script, keys } = this.#call;
-    const isOfMeta = keys.every((key) => coordinator.ownerOf(key) === META);
+    const isOfMeta = keys.every((key) => coordinator.ownerOf(key) === META_SHARD);
     this.#hasSent = true;
     try {
       const deferred = new DeferredCommand(this.#parts, command, this.#work.found);

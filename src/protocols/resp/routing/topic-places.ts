@@ -1,7 +1,7 @@
 /** Routes the frequently used event commands directly to the shard of their topic. */
 import { must } from "../../../base/assert.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
-import { META } from "../../../cluster/slot-map.ts";
+import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { claimedOrigin } from "../../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Shards } from "../../../sharding/shards.ts";
@@ -29,7 +29,9 @@ export function shardOfTopic(parts: Parts, { spec, args }: SentCommand): number 
   if (coordinator.isOpen) return undefined;
   const ofTopic = (): number => {
     const namespaceId = coordinator.idOf(client.session.namespaceName);
-    return namespaceId === undefined ? META : shards.topics.ownerOf(namespaceId, String(args[0]));
+    return namespaceId === undefined
+      ? META_SHARD
+      : shards.topics.ownerOf(namespaceId, String(args[0]));
   };
   switch (spec.name) {
     case "EVENT.PUBLISH":
@@ -51,7 +53,7 @@ export function shardOfTopic(parts: Parts, { spec, args }: SentCommand): number 
  * Whether this consumer command runs in the client's process, which follows the topic if it moves.
  */
 export function consumesHere({ shards }: Parts, { spec: { name } }: SentCommand): boolean {
-  if (name === "EVENT.TAKE") return !shards.topics.places.runsEarlierRelease(META);
+  if (name === "EVENT.TAKE") return !shards.topics.places.runsEarlierRelease(META_SHARD);
   return name === "EVENT.SUBSCRIBE" || name === "EVENT.UNSUBSCRIBE";
 }
 
@@ -71,9 +73,9 @@ export function shardOfChange(
   { spec, args }: SentCommand,
   namespaceId: number | undefined,
 ): number {
-  if (topics.places.isUpgrading) return META;
+  if (topics.places.isUpgrading) return META_SHARD;
   if (ofDeliveries.has(spec.name)) return topics.ownerOfDelivery(String(args[0]));
-  return namespaceId === undefined ? META : topics.ownerOf(namespaceId, String(args[0]));
+  return namespaceId === undefined ? META_SHARD : topics.ownerOf(namespaceId, String(args[0]));
 }
 
 /** Whether an event change can run in a single operation on this shard now. */
@@ -84,7 +86,7 @@ export function canChangeHere({ router, session }: RespClient, command: SentComm
     const ids = spec.name === "EVENT.ACK" && !isWord(args[1], "RESULT") ? args : args.slice(0, 1);
     return !ids.some((id) => topics.isDeliveryAway(String(id)));
   }
-  if (links.own !== META && mayBeAudited(command)) return false;
+  if (links.own !== META_SHARD && mayBeAudited(command)) return false;
   const id = orUndefined(() => session.namespace.id);
   return id === undefined || !topics.isAway(topicRef(id, String(args[0])));
 }
@@ -96,7 +98,7 @@ export function isDeferred(parts: Parts, command: SentCommand): boolean {
     coordinator,
     client,
   } = parts;
-  if (!changesEvents(command) || topics.places.runsEarlierRelease(META)) return false;
+  if (!changesEvents(command) || topics.places.runsEarlierRelease(META_SHARD)) return false;
   if (!parts.changesTree) return true;
   // Changes to a topic on the meta shard must stay in order with changes to its namespace.
   const id = coordinator.idOf(client.session.namespaceName);
