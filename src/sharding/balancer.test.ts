@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../test/support/simulated-shards.ts";
-import { spreadOver } from "./placement/plan.ts";
+import { withShardCount } from "./placement/plan.ts";
 
 test("Balancer distributes existing keys, and resumes the move after a restart", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3, spread: 1, delayMsMax: 1 });
@@ -24,7 +24,7 @@ test("nothing reads the store of a shard that was closed at any step of a move",
     await all.until(all.connect(0).pipeline("SET a 1", "SET b 2"));
     const { balancer } = all.shards(0);
     await all.until(
-      balancer.change((plan) => spreadOver(plan, 2)),
+      balancer.change((plan) => withShardCount(plan, 2)),
       0,
     );
     await all.time.advance(steps);

@@ -14,15 +14,15 @@ import type { BucketPlacer } from "./documents/bucket-placer.ts";
 import { runMove } from "./moves/run-move.ts";
 import type { TopicPlacer } from "./topics/topic-placer.ts";
 import type { PointMover } from "./points/point-mover.ts";
-import type { MapMover } from "./moves/map-mover.ts";
-import type { Mover } from "./moves/mover.ts";
-import type { OwnShard } from "./links/own-shard.ts";
-import { planIn } from "./placement/plan.ts";
-import type { Plan } from "./placement/plan.ts";
+import type { OrderedMapMover } from "./moves/map-mover.ts";
+import type { KeyMover } from "./moves/mover.ts";
+import type { LocalShard } from "./links/own-shard.ts";
+import { readShardPlan } from "./placement/plan.ts";
+import type { ShardPlan } from "./placement/plan.ts";
 import { hasReached, mapKey, planKey, reachedKey } from "../engine/layout/rows.ts";
 
 /** The number of failed attempts between two warnings that slots cannot move. */
-const QUIET_TRIES = 80;
+const FAILURES_PER_WARNING = 80;
 
 interface Calls {
   ready(): void;
@@ -30,8 +30,8 @@ interface Calls {
 }
 
 interface Movers {
-  readonly keys: Mover;
-  readonly maps: MapMover;
+  readonly keys: KeyMover;
+  readonly maps: OrderedMapMover;
   readonly points: PointMover;
   readonly topics: TopicPlacer | undefined;
   readonly buckets: BucketPlacer | undefined;
@@ -44,16 +44,16 @@ export class Balancer {
   problem: string | undefined;
   /** The number of failed attempts since the plan was last reached. */
   failures = 0;
-  readonly #own: OwnShard;
-  readonly #keys: Mover;
-  readonly #maps: MapMover;
+  readonly #own: LocalShard;
+  readonly #keys: KeyMover;
+  readonly #maps: OrderedMapMover;
   readonly #points: PointMover;
   readonly #topics: Movers["topics"];
   readonly #buckets: Movers["buckets"];
   readonly #service: LinkService<Calls>;
   #working: Promise<void> | undefined;
 
-  constructor(own: OwnShard, { keys, maps, points, topics, buckets }: Movers) {
+  constructor(own: LocalShard, { keys, maps, points, topics, buckets }: Movers) {
     this.#own = own;
     this.#keys = keys;
     this.#maps = maps;
@@ -68,8 +68,8 @@ export class Balancer {
     });
   }
 
-  get plan(): Plan {
-    return planIn(this.#own.shard.durable);
+  get plan(): ShardPlan {
+    return readShardPlan(this.#own.shard.durable);
   }
 
   /** The shards that own slots both now and in the plan. */
@@ -85,9 +85,9 @@ export class Balancer {
   }
 
   /** Resolves when the new plan is stored. */
-  async change(change: (plan: Plan) => Plan): Promise<void> {
+  async change(change: (plan: ShardPlan) => ShardPlan): Promise<void> {
     await this.#own.shard.execute((tx) => {
-      const plan = planIn(tx);
+      const plan = readShardPlan(tx);
       const next = change(plan);
       tx.useReserve();
       if (next !== plan) tx.put(planKey, jsonValue(next));
@@ -106,14 +106,14 @@ export class Balancer {
   async reached(): Promise<void> {
     while (!this.#own.links.isClosed && this.isMoving) await (this.#working ??= this.#work());
     // A failure is harmless: stale reads go to the leaders, and the next start writes the row.
-    await this.#noteReached().catch(() => {});
+    await this.#storeReachedVersion().catch(() => {});
   }
 
   /**
    * Stores the version of the slot map whose moves are complete. Every shard copies this row, so a
    * follower that has the row also has all data that was moved to its shard.
    */
-  async #noteReached(): Promise<void> {
+  async #storeReachedVersion(): Promise<void> {
     const { shard, routes, links } = this.#own;
     if (links.isClosed || hasReached(shard.tip, routes.map.version)) return;
     await shard.execute((tx) => {
@@ -126,7 +126,7 @@ export class Balancer {
     await this.#own.tasks.retryUntilDone("Moving slots", () => {
       return this.#move(this.plan.map).catch((error: unknown) => {
         this.problem = toCronosError(error).message;
-        const isTold = ++this.failures % QUIET_TRIES === 0;
+        const isTold = ++this.failures % FAILURES_PER_WARNING === 0;
         if (isTold) this.#own.warn(`Slots cannot move now: ${this.problem}`);
         throw error;
       });

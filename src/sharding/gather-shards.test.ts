@@ -16,7 +16,7 @@ import type { Database } from "../engine/library/database-api.ts";
 import { openEmbedded as open } from "./open-embedded.ts";
 import { openFileTree } from "../engine/open/open-file-tree.ts";
 import { open as openEngine, openDirectory } from "../engine/open/open.ts";
-import { gatherShards } from "./gather-shards.ts";
+import { consolidateShards } from "./gather-shards.ts";
 
 const keys = Array.from({ length: 600 }, (_, n) => `key:${n}`);
 const namespaces = ["a", "b", "c", "d", "e", "f"];
@@ -159,9 +159,9 @@ test("open() refuses shards that are missing, foreign, older or in use", async (
   await checkAll(path);
 });
 
-test("gatherShards() gives up when the disk of shard 0 is full, and loses nothing", async () => {
+test("consolidateShards() gives up when the disk of shard 0 is full, and loses nothing", async () => {
   const path = copy();
-  const gathered = gatherShards(path, quiet, (directory, options) => {
+  const gathered = consolidateShards(path, quiet, (directory, options) => {
     const disk = new RealDisk();
     if (directory === path) disk.freeBytes = async () => 0;
     const openBaseTree = (store: string) => openFileTree(disk, store, quiet);

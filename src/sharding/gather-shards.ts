@@ -26,7 +26,7 @@ import {
 } from "../engine/open/own-directories.ts";
 import { within } from "../ports/sleep.ts";
 import { duplicateIdsError, findSettledDuplicates } from "./documents/settled-duplicates.ts";
-import { spreadOver, withoutCluster } from "./placement/plan.ts";
+import { withShardCount, withoutCluster } from "./placement/plan.ts";
 import { checkWhole, preparedKind, rowsOf, storedShards } from "../engine/layout/rows.ts";
 import { Shards } from "./shards.ts";
 
@@ -34,17 +34,17 @@ import { Shards } from "./shards.ts";
  * The polling interval. Timeouts count polls instead of elapsed time, so that suspending the
  * process does not trigger them.
  */
-const LOOK_MS = 50;
+const POLL_MS = 50;
 /**
  * The number of polls (two seconds) for which shard 0 may be unwritable. A flush may free space on
  * a full disk.
  */
-const UNWRITABLE_LOOKS_MAX = 40;
+const UNWRITABLE_POLLS_MAX = 40;
 /**
  * The number of polls (one minute) without a write on any shard after which the move counts as
  * stalled.
  */
-const IDLE_LOOKS_MAX = 1_200;
+const IDLE_POLLS_MAX = 1_200;
 const FAILURES_MAX = 20;
 
 type OpenShard = (path: string, options: ShardOpenOptions) => Promise<Engine>;
@@ -53,7 +53,7 @@ type OpenShard = (path: string, options: ShardOpenOptions) => Promise<Engine>;
  * Rejects with LOCKED, DISK_FULL or UNAVAILABLE, with CORRUPTION if the shards do not belong
  * together, and with ALREADY_EXISTS if a divided bucket has duplicate ids.
  */
-export async function gatherShards(
+export async function consolidateShards(
   dataDir: string,
   options: OpenOptions,
   openShard: OpenShard = open,
@@ -83,7 +83,7 @@ export async function gatherShards(
     for (const shard of further) {
       engines.set(shard, await openShard(shardDirectory(dataDir, shard), own));
     }
-    if (further.length > 0) await new Gathering(dataDir, engines).run(warn);
+    if (further.length > 0) await new Consolidation(dataDir, engines).run(warn);
     await metaShard.tipDurable();
     checkWhole(metaShard.tip, dataDir);
     for (const shard of further) await must(engines.get(shard)).close();
@@ -97,15 +97,15 @@ export async function gatherShards(
   }
 }
 
-class Gathering {
+class Consolidation {
   readonly #dataDir: string;
   readonly #engines: ReadonlyMap<number, Engine>;
   readonly #meta: Engine;
   readonly #all: readonly Shards[];
   #fault: CronosError | undefined;
   #records = 0;
-  #idleLooks = 0;
-  #unwritableLooks = 0;
+  #idlePolls = 0;
+  #unwritablePolls = 0;
 
   constructor(dataDir: string, engines: ReadonlyMap<number, Engine>) {
     this.#dataDir = dataDir;
@@ -124,15 +124,15 @@ class Gathering {
     // outdated copy.
     const isLinked = () => this.#all.every(({ links }) => links.others.length === length - 1);
     await this.#watch(Promise.all(this.#all.map((shards) => shards.start())));
-    while (!isLinked()) await this.#look(new Promise(() => {}));
-    while (this.#hasPrepared()) await this.#look(new Promise(() => {}));
+    while (!isLinked()) await this.#poll(new Promise(() => {}));
+    while (this.#hasPrepared()) await this.#poll(new Promise(() => {}));
     this.#refuseDuplicateIds();
     warn(
       `Database in ${this.#dataDir} has ${length} shards, but open() needs one: their data moves ` +
         `to shard 0 now. \`cronosdb serve --processes ${length}\` spreads it again`,
     );
     const { balancer } = must(this.#all[META_SHARD]);
-    await this.#watch(balancer.change((plan) => spreadOver(withoutCluster(plan), 1)));
+    await this.#watch(balancer.change((plan) => withShardCount(withoutCluster(plan), 1)));
     await this.#watch(balancer.reached());
   }
 
@@ -156,15 +156,15 @@ class Gathering {
 
   async #watch(work: Promise<unknown>): Promise<void> {
     const done = work.then(() => true);
-    while (!(await this.#look(done)));
+    while (!(await this.#poll(done)));
   }
 
   /**
    * Waits up to one polling interval, and returns whether the work is done. Throws if it cannot
    * finish.
    */
-  async #look(done: Promise<boolean>): Promise<boolean> {
-    if (await within(this.#meta.shardParts.clock, LOOK_MS, done)) return true;
+  async #poll(done: Promise<boolean>): Promise<boolean> {
+    if (await within(this.#meta.shardParts.clock, POLL_MS, done)) return true;
     const problem = this.#problem();
     if (problem === undefined) return false;
     throw this.#cannotMerge(problem);
@@ -180,12 +180,12 @@ class Gathering {
     const { balancer } = must(this.#all[META_SHARD]);
     // Only shard 0 must be writable. The other shards only delete rows, which works on a full disk.
     const { cause } = this.#meta.shardParts.shard;
-    this.#unwritableLooks = cause === undefined ? 0 : this.#unwritableLooks + 1;
-    if (this.#unwritableLooks > UNWRITABLE_LOOKS_MAX) return cause;
+    this.#unwritablePolls = cause === undefined ? 0 : this.#unwritablePolls + 1;
+    if (this.#unwritablePolls > UNWRITABLE_POLLS_MAX) return cause;
     const records = shards.reduce((sum, { durableIndex }) => sum + durableIndex, 0);
-    this.#idleLooks = records === this.#records ? this.#idleLooks + 1 : 0;
+    this.#idlePolls = records === this.#records ? this.#idlePolls + 1 : 0;
     this.#records = records;
-    if (balancer.failures > FAILURES_MAX || this.#idleLooks > IDLE_LOOKS_MAX) {
+    if (balancer.failures > FAILURES_MAX || this.#idlePolls > IDLE_POLLS_MAX) {
       const stuck = new CronosError("UNAVAILABLE", balancer.problem ?? "The move has stalled");
       return shards.find((shard) => shard.cause !== undefined)?.cause ?? stuck;
     }

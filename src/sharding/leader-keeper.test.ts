@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ShardedCluster } from "../../test/support/sharded-cluster.ts";
 
-test("LeaderKeeper distributes the leaders over the nodes, and again when a node returns", async (t) => {
+test("LeaderReconciler distributes the leaders over the nodes, and again when a node returns", async (t) => {
   const all = await ShardedCluster.start(t);
   assert.deepEqual(all.leaders.toSorted(), ["n1", "n2", "n3"]);
   const gone = all.replicas.filter(({ name }) => name === all.leaders[1]);

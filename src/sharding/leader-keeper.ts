@@ -13,12 +13,15 @@ import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { Shards } from "./shards.ts";
 
-const LOOK_MS = 250;
-/** How long a handover waits for the new leader. A failed handover is retried after `REST_MS`. */
+const POLL_MS = 250;
+/**
+ * How long a handover waits for the new leader. A failed handover is retried after
+ * `RETRY_DELAY_MS`.
+ */
 const TAKE_OVER_MS_MAX = 30_000;
-const REST_MS = 10_000;
+const RETRY_DELAY_MS = 10_000;
 
-export class LeaderKeeper {
+export class LeaderReconciler {
   /** The reason why the last handover failed, if it did. */
   problem: string | undefined;
   readonly #shards: Shards;
@@ -28,7 +31,7 @@ export class LeaderKeeper {
    * The monotonic time in ms before which a failed handover is not retried, by shard and target
    * node.
    */
-  readonly #restsUntil = new Map<string, number>();
+  readonly #retryAt = new Map<string, number>();
   #isHandingOver = false;
 
   /** Starts a background loop that runs until `shards` is closed. */
@@ -55,19 +58,19 @@ export class LeaderKeeper {
   async #run(): Promise<void> {
     const clock = this.#clock;
     for (;;) {
-      await sleep(clock, LOOK_MS);
+      await sleep(clock, POLL_MS);
       if (this.#shards.links.isClosed) return;
       const wanted = this.#wanted();
       if (wanted.length === 0) this.problem = undefined;
       const next = wanted.find((each) => {
-        return clock.monotonic() >= (this.#restsUntil.get(nameOf(each)) ?? -Infinity);
+        return clock.monotonic() >= (this.#retryAt.get(nameOf(each)) ?? -Infinity);
       });
       if (next === undefined) continue;
       this.#isHandingOver = true;
       await this.#handOver(next).catch((error: unknown) => {
         const { message } = toCronosError(error);
         this.problem = `Shard ${next.leader.shard} cannot move to node ${next.to}: ${message}`;
-        this.#restsUntil.set(nameOf(next), clock.monotonic() + REST_MS);
+        this.#retryAt.set(nameOf(next), clock.monotonic() + RETRY_DELAY_MS);
       });
       this.#isHandingOver = false;
     }
@@ -83,7 +86,7 @@ export class LeaderKeeper {
       return links.isClosed || (isNew && links.to(shard) !== undefined);
     };
     const until = clock.monotonic() + TAKE_OVER_MS_MAX;
-    while (!isOver() && clock.monotonic() < until) await sleep(clock, LOOK_MS);
+    while (!isOver() && clock.monotonic() < until) await sleep(clock, POLL_MS);
     if (findShardLeader(this.replicas, shard)?.node !== to)
       throw new CronosError("UNAVAILABLE", "It has not taken over");
   }

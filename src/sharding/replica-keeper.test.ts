@@ -9,7 +9,7 @@ async function loads(all: ShardedCluster): Promise<number[]> {
   return all.names.map((node) => all.storedOn(node).length - 1);
 }
 
-test("ReplicaKeeper changes nothing until it is configured, and drains and adds nodes", async (t) => {
+test("ReplicaReconciler changes nothing until it is configured, and drains and adds nodes", async (t) => {
   const all = await ShardedCluster.start(t, { shards: 4 });
   await all.until(all.connect(0).call("MSET a 1 b 2 c 3 d 4"));
   assert.deepEqual(await loads(all), [3, 3, 3]);
@@ -27,7 +27,7 @@ test("ReplicaKeeper changes nothing until it is configured, and drains and adds 
   assert.deepEqual(await all.until(all.connect(0).call("MGET a b c d")), ["1", "2", "3", "4"]);
 });
 
-test("ReplicaKeeper replaces a dead node in time, which drops its copy on return", async (t) => {
+test("ReplicaReconciler replaces a dead node in time, which drops its copy on return", async (t) => {
   const all = await ShardedCluster.start(t, { shards: 2, replicas: 2 });
   const [name = ""] = all.nodesOf(1);
   const dead = all.storedOn(name);
@@ -52,7 +52,7 @@ test("ReplicaKeeper replaces a dead node in time, which drops its copy on return
   await all.when(() => all.storedOn(name).length === 1);
 });
 
-test("ReplicaKeeper waits for the holders of a shard if all of them are down", async (t) => {
+test("ReplicaReconciler waits for the holders of a shard if all of them are down", async (t) => {
   const all = await ShardedCluster.start(t, { shards: 2, nodes: 4, replicas: 2 });
   await all.until(all.connect(0).call("MSET a 1 b 2"));
   const dead = all.nodesOf(1).flatMap((node) => all.storedOn(node));

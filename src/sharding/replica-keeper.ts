@@ -11,28 +11,28 @@ import type { ReplicaProcess } from "../cluster/replica-process.ts";
 import { peerName } from "../cluster/roster.ts";
 import type { Clock } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
-import type { LeaderKeeper } from "./leader-keeper.ts";
-import type { Plan } from "./placement/plan.ts";
+import type { LeaderReconciler } from "./leader-keeper.ts";
+import type { ShardPlan } from "./placement/plan.ts";
 import type { Shards } from "./shards.ts";
 
-const LOOK_MS = 250;
+const POLL_MS = 250;
 /**
  * How long a replica must be down before a warning is logged. A normal start or restart takes less.
  */
 const REPORT_AFTER_MS = 30_000;
 
-export interface ReplicaKeeperParts {
+export interface ReplicaReconcilerParts {
   readonly shards: Shards;
   readonly process: ReplicaProcess;
-  readonly leaders: Pick<LeaderKeeper, "isMoving" | "problem">;
+  readonly leaders: Pick<LeaderReconciler, "isMoving" | "problem">;
   readonly clock: Clock;
   readonly replaceAfterMs: number;
   readonly info: (message: string) => void;
   readonly warn: (message: string) => void;
 }
 
-export class ReplicaKeeper {
-  readonly #parts: ReplicaKeeperParts;
+export class ReplicaReconciler {
+  readonly #parts: ReplicaReconcilerParts;
   /**
    * The monotonic time in ms since which each replica has been down, by peer name. It is not
    * stored, because a new leader may itself have been disconnected.
@@ -42,7 +42,7 @@ export class ReplicaKeeper {
   #failure: string | undefined;
 
   /** Starts a background loop that runs until `shards` is closed. */
-  constructor(parts: ReplicaKeeperParts) {
+  constructor(parts: ReplicaReconcilerParts) {
     this.#parts = parts;
     void this.#run();
   }
@@ -72,7 +72,7 @@ export class ReplicaKeeper {
 
   async #run(): Promise<void> {
     const { shards, clock } = this.#parts;
-    for (; !shards.links.isClosed; await sleep(clock, LOOK_MS)) {
+    for (; !shards.links.isClosed; await sleep(clock, POLL_MS)) {
       const { plan } = shards.balancer;
       this.#parts.process.announce(plan);
       this.#noteDown(plan);
@@ -86,7 +86,7 @@ export class ReplicaKeeper {
     }
   }
 
-  #noteDown(plan: Plan): void {
+  #noteDown(plan: ShardPlan): void {
     const { clock } = this.#parts;
     const running = new Set(this.#parts.process.roster.replicas.map(peerName));
     const down = replicasIn(plan)
@@ -96,7 +96,7 @@ export class ReplicaKeeper {
     this.#downSince = new Map(down.map((name) => [name, since(name)]));
   }
 
-  #reportDown(plan: Plan): void {
+  #reportDown(plan: ShardPlan): void {
     const { clock, replaceAfterMs, warn } = this.#parts;
     const before = clock.monotonic() - Math.min(REPORT_AFTER_MS, replaceAfterMs);
     const down = replicasIn(plan).filter((each) => {
@@ -110,7 +110,7 @@ export class ReplicaKeeper {
     this.#reported = new Set(down.map(peerName));
   }
 
-  async #step(before: Plan): Promise<void> {
+  async #step(before: ShardPlan): Promise<void> {
     const { shards, info } = this.#parts;
     let holders = this.#next(before);
     if (holders === undefined) return;
@@ -127,7 +127,7 @@ export class ReplicaKeeper {
   }
 
   /** Returns the next assignment of shards to nodes, or undefined if it is unchanged. */
-  #next(plan: Plan): ShardHolders | undefined {
+  #next(plan: ShardPlan): ShardHolders | undefined {
     const { shards, leaders, clock, replaceAfterMs } = this.#parts;
     const { replicas, holders = [], map, kept } = plan;
     if (replicas === undefined) return undefined;
@@ -144,6 +144,6 @@ export class ReplicaKeeper {
   }
 }
 
-function replicasIn({ holders = [] }: Plan) {
+function replicasIn({ holders = [] }: ShardPlan) {
   return holders.flatMap((nodes, shard) => nodes.map((node) => ({ shard, node })));
 }

@@ -4,11 +4,11 @@ import { holdersOf } from "../cluster/assignment.ts";
 import type { ReplicaCount } from "../cluster/assignment.ts";
 import { findShardLeader } from "../cluster/roster.ts";
 import { META_SHARD } from "../cluster/slot-map.ts";
-import type { BucketChange } from "./documents/spread-documents.ts";
-import type { LeaderKeeper } from "./leader-keeper.ts";
+import type { BucketMoveRequest } from "./documents/spread-documents.ts";
+import type { LeaderReconciler } from "./leader-keeper.ts";
 import { addShards, drainShard, moveSlots, rebalance, withReplicas } from "./placement/plan.ts";
-import type { Plan } from "./placement/plan.ts";
-import type { ReplicaKeeper } from "./replica-keeper.ts";
+import type { ShardPlan } from "./placement/plan.ts";
+import type { ReplicaReconciler } from "./replica-keeper.ts";
 import type { Shards, TopicMove } from "./shards.ts";
 
 export type ShardChange =
@@ -20,7 +20,7 @@ export type ShardChange =
   | { readonly kind: "set replicas"; readonly count: ReplicaCount }
   | { readonly kind: "rebalance" };
 
-export type TopicChange = TopicMove & { readonly kind: "move topic" };
+export type TopicMoveRequest = TopicMove & { readonly kind: "move topic" };
 
 export interface ShardStatus {
   readonly shard: number;
@@ -62,24 +62,24 @@ export interface ShardsStatus {
   readonly shards: readonly ShardStatus[];
 }
 
-export interface ControlParts {
+export interface ShardControlParts {
   readonly shards: Shards;
   /** `leaders` and `replicas` exist only in a cluster. */
-  readonly leaders?: LeaderKeeper | undefined;
-  readonly replicas?: ReplicaKeeper | undefined;
+  readonly leaders?: LeaderReconciler | undefined;
+  readonly replicas?: ReplicaReconciler | undefined;
   /** Stores a changed plan once that is safe. By default it is stored immediately. */
-  readonly change?: (change: (plan: Plan) => Plan) => Promise<void>;
+  readonly change?: (change: (plan: ShardPlan) => ShardPlan) => Promise<void>;
 }
 
 export class ShardControl {
-  readonly #parts: ControlParts;
+  readonly #parts: ShardControlParts;
   /**
    * Whether the last change was a bucket move. This selects the problem that status() reports,
    * which the caller reads as the result of that change.
    */
   #wasOfBucket = false;
 
-  constructor(parts: ControlParts) {
+  constructor(parts: ShardControlParts) {
     this.#parts = parts;
   }
 
@@ -130,18 +130,18 @@ export class ShardControl {
    * Resolves when the new plan is stored. The data moves afterwards, in the background. Throws
    * INVALID_ARGUMENT.
    */
-  async change(wanted: ShardChange | TopicChange | BucketChange): Promise<void> {
+  async change(wanted: ShardChange | TopicMoveRequest | BucketMoveRequest): Promise<void> {
     const { shards, leaders, change = (each) => shards.balancer.change(each) } = this.#parts;
     this.#wasOfBucket = wanted.kind === "move bucket";
     if (wanted.kind === "move bucket") return shards.documents.move(wanted);
     if (wanted.kind === "move topic") return shards.moveTopic(wanted);
     return change((plan) => {
       const next = this.#changed(plan, wanted);
-      return leaders === undefined ? next : keepingShards(next, plan);
+      return leaders === undefined ? next : withKeptShards(next, plan);
     });
   }
 
-  #changed(plan: Plan, change: ShardChange): Plan {
+  #changed(plan: ShardPlan, change: ShardChange): ShardPlan {
     switch (change.kind) {
       case "add shards":
         return addShards(plan, change.count);
@@ -163,14 +163,14 @@ export class ShardControl {
     }
   }
 
-  #setReplicas(plan: Plan, count: ReplicaCount): Plan {
+  #setReplicas(plan: ShardPlan, count: ReplicaCount): ShardPlan {
     const { leaders, shards } = this.#parts;
     if (leaders === undefined) throw refused("The server is not part of a cluster");
     if (count !== "all") shards.links.requireUpgraded(`set ${count} replicas`);
     return withReplicas(plan, count);
   }
 
-  #drainNode(plan: Plan, node: string): Plan {
+  #drainNode(plan: ShardPlan, node: string): ShardPlan {
     this.#checkNode(node, [...this.#nodes(), ...(plan.holders?.flat() ?? [])]);
     const drained = [...new Set([...plan.drained, node])];
     const left = this.#nodes().filter((each) => !drained.includes(each)).length;
@@ -184,7 +184,10 @@ export class ShardControl {
     return { ...plan, drained, pinned: plan.pinned.filter(([, pin]) => pin !== node) };
   }
 
-  #pin(plan: Plan, { shard, node }: { readonly shard: number; readonly node: string }): Plan {
+  #pin(
+    plan: ShardPlan,
+    { shard, node }: { readonly shard: number; readonly node: string },
+  ): ShardPlan {
     this.#checkNode(node, this.#nodes());
     const count = Math.max(plan.kept, plan.map.shards.length);
     if (shard >= count) throw refused(`Shard must be from 0 to ${count - 1}: got ${shard}`);
@@ -205,7 +208,7 @@ export class ShardControl {
 }
 
 /** Updates `kept` in a new plan, so that a cluster keeps running every shard that it has had. */
-export function keepingShards(next: Plan, before: Plan): Plan {
+export function withKeptShards(next: ShardPlan, before: ShardPlan): ShardPlan {
   return { ...next, kept: Math.max(before.kept, before.map.shards.length, next.map.shards.length) };
 }
 

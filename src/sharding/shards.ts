@@ -12,8 +12,8 @@ import { countAllKeys } from "../models/keys/keys.ts";
 import type { Random } from "../ports/random.ts";
 import { within } from "../ports/sleep.ts";
 import { exclusiveFootprint } from "../shard/turns.ts";
-import { SpreadDocuments } from "./documents/spread-documents.ts";
-import { SpreadTopics } from "./topics/spread-topics.ts";
+import { ShardedDocuments } from "./documents/spread-documents.ts";
+import { ShardedTopics } from "./topics/spread-topics.ts";
 import type { EventParts } from "./topics/topic-parts.ts";
 import type { Documents } from "../engine/documents/documents.ts";
 import { endOf } from "../engine/keys/key-waits.ts";
@@ -25,41 +25,41 @@ import type { ZMapApi } from "../engine/keys/zmap-api.ts";
 import type { StatsSource } from "../engine/common/metrics.ts";
 import type { OtherShards } from "../engine/parts/other-shards.ts";
 import type { ShardLocator } from "../engine/parts/shard-locations.ts";
-import type { PassedWrites } from "./points/passed-writes.ts";
+import type { ForwardedWrites } from "./points/passed-writes.ts";
 import { PointMover } from "./points/point-mover.ts";
 import { shareSeries } from "./points/share-series.ts";
 import type { SeriesParts } from "./points/share-series.ts";
 import type { SpreadSession } from "../engine/library/conversation.ts";
 import type { Session } from "../engine/sessions/session.ts";
 import { AllKeys } from "./keys/all-keys.ts";
-import { ArrivingFields } from "./moves/arriving-fields.ts";
+import { IncomingElements } from "./moves/arriving-fields.ts";
 import { Balancer } from "./balancer.ts";
 import type { Branches } from "./transactions/branches.ts";
 import { Coordinator } from "./transactions/coordinator.ts";
 import type { CoordinatorHost } from "./transactions/coordinator.ts";
 import { HeldRows } from "./transactions/held-rows.ts";
 import { KeyLocks } from "./transactions/key-locks.ts";
-import { LogEnds } from "./links/log-ends.ts";
-import { MapMover } from "./moves/map-mover.ts";
+import { LogEndGuard } from "./links/log-ends.ts";
+import { OrderedMapMover } from "./moves/map-mover.ts";
 import { MetaCopy } from "./links/meta-copy.ts";
-import type { MetaParts } from "./links/meta-copy.ts";
-import { Mover } from "./moves/mover.ts";
-import type { OwnShard, ShardParts } from "./links/own-shard.ts";
-import { processesNeeded, spreadOver } from "./placement/plan.ts";
+import type { MetaCopyParts } from "./links/meta-copy.ts";
+import { KeyMover } from "./moves/mover.ts";
+import type { LocalShard, ShardParts } from "./links/own-shard.ts";
+import { processesNeeded, withShardCount } from "./placement/plan.ts";
 import { transactionsHost } from "./transactions/transactions-host.ts";
-import { ReadBack } from "./links/read-back.ts";
+import { ShardVerifier } from "./links/read-back.ts";
 import { routedKeys } from "./keys/routed-keys.ts";
 import type { WithCoordinator } from "./keys/routed-keys.ts";
 import { routedZMap } from "./keys/routed-zmap.ts";
-import { SpreadWaits } from "./keys/spread-waits.ts";
+import { CrossShardWaits } from "./keys/spread-waits.ts";
 import { LoadBalancer } from "./placement/load-balancer.ts";
 import { shardLocator } from "./placement/locator.ts";
-import { Routes } from "./placement/routes.ts";
+import { SlotRoutes } from "./placement/routes.ts";
 import { mapKey, placementIn } from "../engine/layout/rows.ts";
 import { ShardHealth } from "./links/shard-health.ts";
 import { NotificationHolds } from "./links/notification-holds.ts";
 import { BackgroundTasks } from "./links/background-tasks.ts";
-import { SharedChanges } from "./links/shared-changes.ts";
+import { SharedKeyTracking } from "./links/shared-changes.ts";
 import { SharedChannels } from "./links/shared-channels.ts";
 import { SharedLimits } from "./links/shared-limits.ts";
 import { shareScripts } from "./links/shared-scripts.ts";
@@ -70,7 +70,7 @@ const REPORT_MS_MAX = 2_000;
 const LEAVE_MS_MAX = 2_000;
 
 /** The parts of the engine that `Shards` depends on. */
-export interface ShardEngine extends MetaParts, StatsSource {
+export interface ShardEngine extends MetaCopyParts, StatsSource {
   readonly shardParts: ShardParts & {
     readonly random: Random;
     readonly series: SeriesParts;
@@ -92,7 +92,7 @@ export interface ShardsOptions extends Omit<LinksParts, "clock" | "time"> {
   readonly grpcAddress?: string | undefined;
 }
 
-export interface ShardFigures {
+export interface ShardStatistics {
   readonly keys: number;
   readonly diskBytes: number;
   /** The number of prepared transactions that are waiting for another shard's decision. */
@@ -108,7 +108,7 @@ export interface ShardReport {
   readonly slots: number;
   readonly topics: number;
   /** The shard's statistics, or undefined if its process does not reply. */
-  readonly figures: ShardFigures | undefined;
+  readonly figures: ShardStatistics | undefined;
 }
 
 export interface TopicMove {
@@ -120,50 +120,50 @@ export interface TopicMove {
 }
 
 interface Calls {
-  figures(): ShardFigures;
+  figures(): ShardStatistics;
   leaving(): void;
 }
 
 export class Shards implements OtherShards {
   readonly links: Links;
-  readonly routes: Routes;
+  readonly routes: SlotRoutes;
   readonly branches: Branches;
-  readonly changes: SharedChanges;
+  readonly changes: SharedKeyTracking;
   readonly holds: NotificationHolds;
   readonly allKeys: AllKeys;
-  readonly waits: SpreadWaits;
-  readonly topics: SpreadTopics;
-  readonly documents: SpreadDocuments;
+  readonly waits: CrossShardWaits;
+  readonly topics: ShardedTopics;
+  readonly documents: ShardedDocuments;
   /** Forwards the line protocol writes of this process's clients to the meta shard. */
-  readonly writes: PassedWrites;
+  readonly writes: ForwardedWrites;
   readonly health: ShardHealth;
   /** The balancer is active only on the meta shard. */
   readonly balancer: Balancer;
   readonly loadBalancer: LoadBalancer;
   readonly locator: ShardLocator;
-  readonly readBack: ReadBack;
+  readonly readBack: ShardVerifier;
   /**
    * Called before another shard changes its leader. It waits for the calls that the protocols have
    * sent to that shard.
    */
   onLeaving = async (_shard: number): Promise<void> => {};
-  readonly #own: OwnShard;
+  readonly #own: LocalShard;
   readonly #host: CoordinatorHost;
   readonly #meta: MetaCopy;
-  readonly #ends: LogEnds | undefined;
+  readonly #ends: LogEndGuard | undefined;
   readonly #service: LinkService<Calls>;
 
   /** The links are not opened until start(), so callers can still register services on them. */
   constructor(engine: ShardEngine, options: ShardsOptions) {
     const { shard, clock, random, series } = engine.shardParts;
     const links = new Links({ ...options, clock, time: shard });
-    const routes = new Routes(placementIn(shard.tip.get(mapKey)), clock);
+    const routes = new SlotRoutes(placementIn(shard.tip.get(mapKey)), clock);
     const locks = new KeyLocks();
     const held = new HeldRows(clock);
     const tasks = new BackgroundTasks({ ...engine.shardParts, links, onFault: options.onFault });
-    const own: OwnShard = { ...engine.shardParts, links, routes, locks, held, tasks };
+    const own: LocalShard = { ...engine.shardParts, links, routes, locks, held, tasks };
     const { documents } = engine;
-    const maps = new MapMover(own);
+    const maps = new OrderedMapMover(own);
     const run = Buffer.from(random.bytes(9)).toString("base64");
     const { prepared, branches, snapshots } = (this.#host = transactionsHost(own, {
       run,
@@ -173,7 +173,7 @@ export class Shards implements OtherShards {
       onRecovered: () => documents.rowsChanged(),
       hasSpreadDocuments: () => this.documents.hasAway,
     }));
-    const mover: Mover = new Mover(this.#host, new ArrivingFields(own));
+    const mover: KeyMover = new KeyMover(this.#host, new IncomingElements(own));
     this.#own = own;
     this.links = links;
     this.routes = routes;
@@ -186,22 +186,22 @@ export class Shards implements OtherShards {
     const loadBalancer = (this.loadBalancer = new LoadBalancer({ clock, links, owners }));
     const ofTopics = { ...engine.shardParts.topics, random, owners, checkCurrent, loadBalancer };
     const ofChanges = { host: this.#host, prepared, audit: engine.users.changes };
-    const topics = (this.topics = new SpreadTopics({ ...own, ...ofTopics, ...ofChanges }));
+    const topics = (this.topics = new ShardedTopics({ ...own, ...ofTopics, ...ofChanges }));
     const points = new PointMover(shard, series.models);
-    this.documents = new SpreadDocuments({ ...this.#host, documents, owners, loadBalancer });
+    this.documents = new ShardedDocuments({ ...this.#host, documents, owners, loadBalancer });
     const placers = { topics: topics.placer, buckets: this.documents.placer };
     this.balancer = new Balancer(own, { keys: mover, maps, points, ...placers });
     const self = { token: run, address: options.grpcAddress };
     this.locator = shardLocator({ ...own, self, topics, documents, checkCurrent });
     const meta = (this.#meta = new MetaCopy(own, engine));
-    this.#ends = options.isNode === true ? undefined : new LogEnds(own);
-    this.changes = new SharedChanges(links, engine.keyspaceEvents.tracking, branches);
+    this.#ends = options.isNode === true ? undefined : new LogEndGuard(own);
+    this.changes = new SharedKeyTracking(links, engine.keyspaceEvents.tracking, branches);
     this.holds = new NotificationHolds(own);
     shareServices(own, engine);
     this.health = new ShardHealth(own);
-    this.readBack = new ReadBack(own);
-    this.allKeys = new AllKeys(this.#alone);
-    this.waits = new SpreadWaits(this.#host);
+    this.readBack = new ShardVerifier(own);
+    this.allKeys = new AllKeys(this.#withCoordinator);
+    this.waits = new CrossShardWaits(this.#host);
     this.#service = links.offer<Calls>("report", {
       leaving: async (from) => {
         await routes.between(() => links.awaitNext(from));
@@ -254,7 +254,7 @@ export class Shards implements OtherShards {
    */
   async spreadOver(count: number): Promise<void> {
     await this.#own.tasks.retryUntilDone("Storing the plan", () =>
-      this.balancer.change((plan) => spreadOver(plan, count)),
+      this.balancer.change((plan) => withShardCount(plan, count)),
     );
     await this.balancer.reached();
   }
@@ -272,7 +272,10 @@ export class Shards implements OtherShards {
 
   /** Returns the library's key API for use outside of transactions. */
   keysOf(namespace: string): KeysApi {
-    return routedKeys(this.#alone, namespace, { clock: this.#own.clock, until: this.#untilKey });
+    return routedKeys(this.#withCoordinator, namespace, {
+      clock: this.#own.clock,
+      until: this.#untilKey,
+    });
   }
 
   readonly #untilKey: KeyWaits["until"] = async ({ namespace, key, type, timeoutMs, signal }) => {
@@ -285,7 +288,7 @@ export class Shards implements OtherShards {
     await this.holds.released({ namespaceId: session.namespace.id, keys: [key] });
   };
 
-  zmapOf(namespace: string, run = this.#alone): ZMapApi {
+  zmapOf(namespace: string, run = this.#withCoordinator): ZMapApi {
     const apart = () => this.routes.pass(async () => this.coordinate(this.#own.openSession()));
     return routedZMap({ run, apart, namespace });
   }
@@ -346,7 +349,7 @@ export class Shards implements OtherShards {
     this.#own.tasks.resume();
   }
 
-  readonly #alone: WithCoordinator = (work) => {
+  readonly #withCoordinator: WithCoordinator = (work) => {
     return this.routes.pass(async () => {
       const coordinator = this.coordinate(this.#own.openSession());
       try {
@@ -370,7 +373,7 @@ function both(first: Copying, second: Copying): Copying {
 }
 
 /** Makes channels, limits and scripts common to all processes. */
-function shareServices(own: OwnShard, engine: ShardEngine): void {
+function shareServices(own: LocalShard, engine: ShardEngine): void {
   void new SharedChannels(own.links, engine.pubsub);
   void new SharedLimits(own, engine.limits);
   shareScripts(own.links, engine.scripts);

@@ -8,7 +8,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { sleep } from "../../src/ports/sleep.ts";
-import type { BucketChange } from "../../src/sharding/documents/spread-documents.ts";
+import type { BucketMoveRequest } from "../../src/sharding/documents/spread-documents.ts";
 import type { ShardChange } from "../../src/sharding/shard-control.ts";
 import { RandomHistory } from "../isolation/random-history.ts";
 import { REPLACE_AFTER_MS, ShardedCluster } from "../support/sharded-cluster.ts";
@@ -34,7 +34,7 @@ async function disturb(all: ShardedCluster, fault: (typeof faults)[number], isLo
     { kind: "move shard", shard, node },
   ];
   // The leader may not know the node yet, or lose its lease.
-  const ask = async (change: ShardChange | BucketChange) => {
+  const ask = async (change: ShardChange | BucketMoveRequest) => {
     (await all.control()).change(change).catch(() => {});
   };
   await ask(must(changes[random.below(changes.length)]));

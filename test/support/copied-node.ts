@@ -7,7 +7,7 @@ import { must } from "../../src/base/assert.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import { engineSettings } from "../../src/engine/common/settings.ts";
-import { NodeCopies } from "../../src/sharding/copies/node-copies.ts";
+import { NodeReplicas } from "../../src/sharding/copies/node-copies.ts";
 import { SimulatedNetwork } from "../../src/ports/simulated-network.ts";
 import { Clients } from "../../src/protocols/clients.ts";
 import type { OpenPort } from "../../src/protocols/open-port.ts";
@@ -21,7 +21,7 @@ import type { SimulatedShards } from "./simulated-shards.ts";
 
 interface Copy {
   readonly engine: Engine;
-  readonly copies: NodeCopies;
+  readonly copies: NodeReplicas;
   readonly resp: RespServerOptions;
   catchUp(): void;
 }
@@ -42,7 +42,7 @@ export class CopiedNode {
     const onFault = (fault: unknown): void => void all.faults.push(fault);
     for (const own of all.storages.keys()) {
       const { engine, catchUp } = own === led ? leader(all, own) : follower(all, own);
-      const copies = new NodeCopies(engine, {
+      const copies = new NodeReplicas(engine, {
         own,
         network: network.host(),
         addressOf: String,

@@ -6,7 +6,7 @@ import { bucketsInPipeline } from "../../src/engine/operations/pipeline-needs.ts
 import type { CallContext } from "../../src/engine/sessions/call-context.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { hashedKey } from "../../src/models/documents/placement.ts";
-import { SpreadDocuments } from "../../src/sharding/documents/spread-documents.ts";
+import { ShardedDocuments } from "../../src/sharding/documents/spread-documents.ts";
 import { LAYOUT_SHARDS, testLayout } from "./test-layout.ts";
 
 const divided = { shards: [...Array(LAYOUT_SHARDS).keys()], key: hashedKey(["_id"]) };
@@ -15,7 +15,7 @@ const { save } = BucketCatalog.prototype;
 let created = 0;
 
 export function forceLayout(): void {
-  SpreadDocuments.prototype.newLayout = () => {
+  ShardedDocuments.prototype.newLayout = () => {
     return testLayout === "divided" ? divided : { shards: [1 + (created++ % 2)] };
   };
   if (testLayout === "divided") keepUniqueWhole();
@@ -56,6 +56,6 @@ function gather(
   name: string,
 ): Promise<void> | undefined {
   if (name === "" || !documents.findBucket(context, name)?.layout.key) return undefined;
-  const { placer } = must(documents.shardParts.parts.buckets.router) as SpreadDocuments;
+  const { placer } = must(documents.shardParts.parts.buckets.router) as ShardedDocuments;
   return placer?.place({ namespaceId: context.namespace.id, name }, 1);
 }

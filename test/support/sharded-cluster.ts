@@ -15,8 +15,8 @@ import { shardNumbers, META_SHARD } from "../../src/cluster/slot-map.ts";
 import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import { engineSettings } from "../../src/engine/common/settings.ts";
-import { LeaderKeeper } from "../../src/sharding/leader-keeper.ts";
-import { ReplicaKeeper } from "../../src/sharding/replica-keeper.ts";
+import { LeaderReconciler } from "../../src/sharding/leader-keeper.ts";
+import { ReplicaReconciler } from "../../src/sharding/replica-keeper.ts";
 import { ShardControl } from "../../src/sharding/shard-control.ts";
 import type { RecordMark } from "../../src/log/jetstream/own-history.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
@@ -206,11 +206,11 @@ export class Replica {
     });
     const { shards, routing } = served;
     const leaders =
-      this.shard === META_SHARD ? new LeaderKeeper(shards, process, clock) : undefined;
+      this.shard === META_SHARD ? new LeaderReconciler(shards, process, clock) : undefined;
     if (leaders !== undefined) void shards.balancer.reached();
     const keeping = { shards, process, clock, replaceAfterMs: REPLACE_AFTER_MS, info: () => {} };
     const warn = (message: string): void => void this.#world.replicaWarnings.push(message);
-    const replicas = leaders && new ReplicaKeeper({ ...keeping, leaders, warn });
+    const replicas = leaders && new ReplicaReconciler({ ...keeping, leaders, warn });
     const openPort: OpenPort = async (address, acceptor) => {
       const control = leaders && new ShardControl({ shards, leaders, replicas });
       if (this.clock === clock) this.serving = { engine, acceptor, control };

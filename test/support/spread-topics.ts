@@ -10,7 +10,7 @@ import type {
 import type { ScopedEvents } from "../../src/engine/events/events-service.ts";
 import type { RemoteTransactionEvents } from "../../src/engine/library/async-transaction-api.ts";
 import { sleep } from "../../src/ports/sleep.ts";
-import { homesOf, partitionsOn } from "../../src/sharding/topics/topic-place.ts";
+import { partitionShardsOf, partitionsOn } from "../../src/sharding/topics/topic-place.ts";
 import { decodeEvent } from "../../src/models/events/messages/stored-event.ts";
 import { SimulatedShards } from "./simulated-shards.ts";
 import type { ShardsPlan } from "./simulated-shards.ts";
@@ -101,7 +101,7 @@ export class TopicShards {
   }
 
   homesOf(topic: string): readonly number[] {
-    return homesOf(this.model(0).catalog.get(topic));
+    return partitionShardsOf(this.model(0).catalog.get(topic));
   }
 
   /** Returns the events API that clients of the shard's process use. */

@@ -9,7 +9,7 @@ import { verifySegments } from "../../log/segments/verify-segments.ts";
 import { findKeysFaults } from "../../models/keys/check-keys.ts";
 import { keysPrefix } from "../../models/keys/rows.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { arrivingPrefixes } from "../../sharding/moves/arriving-fields.ts";
+import { incomingElementPrefixes } from "../../sharding/moves/arriving-fields.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import { Store } from "../../store/store.ts";
 
@@ -35,7 +35,7 @@ export async function inspectKeys(
   };
   for await (const _ of verifySegments(disk, directory, { onRecord }));
   const faults: string[] = [];
-  for (const { problem } of findKeysFaults(store.tip, arrivingPrefixes(store.tip))) {
+  for (const { problem } of findKeysFaults(store.tip, incomingElementPrefixes(store.tip))) {
     if (faults.push(problem) >= FAULTS_MAX) break;
   }
   return faults;

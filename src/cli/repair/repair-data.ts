@@ -16,7 +16,7 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import { cutLog, planCut } from "../../log/segments/cut-log.ts";
 import type { LogCut } from "../../log/segments/cut-log.ts";
 import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
-import { acceptLogEnd, ownLogIn } from "../../sharding/links/log-ends.ts";
+import { acceptLogEnd, readLocalLogState } from "../../sharding/links/log-ends.ts";
 import { readIdentity, storedShards } from "../../engine/layout/rows.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { findKeysFaults } from "../../models/keys/check-keys.ts";
@@ -26,7 +26,7 @@ import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { arrivingPrefixes } from "../../sharding/moves/arriving-fields.ts";
+import { incomingElementPrefixes } from "../../sharding/moves/arriving-fields.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { LmdbTreeReport } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { repairRuns } from "../../store/runs/mend-runs.ts";
@@ -178,7 +178,7 @@ class DataRepair implements RepairReport {
   }
 
   async #acceptLogEnd(shard: Shard): Promise<void> {
-    const { refused } = ownLogIn(shard.tip);
+    const { refused } = readLocalLogState(shard.tip);
     if (refused !== undefined) {
       const [by, index] = refused;
       this.lost.push(`Records after ${index}: this is an older copy than shard ${by} last saw`);
@@ -190,7 +190,7 @@ class DataRepair implements RepairReport {
   }
 
   async #repairKeys(shard: Shard): Promise<void> {
-    const faults = [...findKeysFaults(shard.tip, arrivingPrefixes(shard.tip))];
+    const faults = [...findKeysFaults(shard.tip, incomingElementPrefixes(shard.tip))];
     const losses = faults.filter(({ isLoss }) => isLoss === true);
     for (const { problem } of losses) this.lost.push(problem);
     if (losses.length > 0 && !this.#acceptLoss) return;

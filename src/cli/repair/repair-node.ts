@@ -22,7 +22,7 @@ import {
 import { jsonValue } from "../../models/events/topics/rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { planIn } from "../../sharding/placement/plan.ts";
+import { readShardPlan } from "../../sharding/placement/plan.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { repairData } from "./repair-data.ts";
 import type { RepairOptions, RepairParts, RepairReport } from "./repair-data.ts";
@@ -55,7 +55,7 @@ export async function repairNode(
  * shard.
  */
 async function refusePartial(dataDir: string, parts: RepairParts): Promise<void> {
-  const read = (base: BaseTree) => ({ plan: planIn(base), count: storedShards(base) });
+  const read = (base: BaseTree) => ({ plan: readShardPlan(base), count: storedShards(base) });
   const { plan, count } = await readStore(dataDir, parts, read);
   const present = await furtherShards(parts.disk, dataDir);
   const missing = shardNumbers(count).flatMap((shard) => {

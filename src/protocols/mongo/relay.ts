@@ -16,7 +16,7 @@ import { createPerShard } from "../../cluster/links.ts";
 import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { connectionClosed } from "../../engine/sessions/call-context.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
-import { contextIn } from "../../sharding/documents/documents-host.ts";
+import { openNamespaceContext } from "../../sharding/documents/documents-host.ts";
 import { isUnlimited } from "./admit-call.ts";
 import { MongoClient } from "./client.ts";
 import type { Call, MongoCommand } from "./command.ts";
@@ -58,7 +58,7 @@ export class Relay {
     relays.set(server, this);
     this.#contextIn = memoize(DATABASES_MAX, (database) => {
       checkDatabaseName(database);
-      return contextIn(server.engine, database);
+      return openNamespaceContext(server.engine, database);
     });
     link.serve({
       run: (from, command) => dispatch(this.#guestFor(server, from, command), command.message),

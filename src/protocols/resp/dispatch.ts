@@ -7,7 +7,7 @@
 import { isCronosError } from "../../base/errors.ts";
 import { tooManyItems } from "../../engine/operations/item-limit.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import { isAnswerLost } from "../../sharding/links/own-shard.ts";
+import { isOutcomeUnknown } from "../../sharding/links/own-shard.ts";
 import { accessDenial, checkAccess } from "./access.ts";
 import { admitCommand } from "./admit-command.ts";
 import { countItems } from "./command-keys.ts";
@@ -99,7 +99,7 @@ function fail(client: RespClient, failing: Failing, error: unknown): void {
   request.failure = error;
   if (request.spec !== undefined) noteFailure(client, { spec: request.spec, transaction, error });
   // Disconnect, because no error reply can express that the outcome of a remote write is unknown.
-  if (request.spec?.group === "document" && isAnswerLost(error)) client.connection.destroy();
+  if (request.spec?.group === "document" && isOutcomeUnknown(error)) client.connection.destroy();
   reply.rewind(before);
   reply.error(errorText(error));
   if (!isReply(error) && (!isCronosError(error) || error.kind === "internal")) {

@@ -10,7 +10,7 @@ import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts"
 import { KeyLimitError } from "../../models/keys/key-error.ts";
 import { mongoCodeOf, mongoCodes } from "../../mql/mql-error.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import { notDone } from "../../sharding/links/own-shard.ts";
+import { unknownToAborted } from "../../sharding/links/own-shard.ts";
 import { isReply, ReplyError, TransactionError } from "./reply-error.ts";
 
 /** MongoDB's code for a result of `distinct` above 16 MB. It has no name. */
@@ -51,7 +51,7 @@ export function isSizeLimit(error: unknown): boolean {
 
 /** Rolls the transaction back if the error aborts it. Its later commands then return the error. */
 export function endIfFailed(transaction: InteractiveTransaction | undefined, error: unknown): void {
-  if (failsTransaction(error)) transaction?.end(portableError(notDone(error)));
+  if (failsTransaction(error)) transaction?.end(portableError(unknownToAborted(error)));
 }
 
 /**

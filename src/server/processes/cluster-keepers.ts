@@ -5,9 +5,9 @@
 import { must } from "../../base/assert.ts";
 import { reconcileStreams } from "../../cluster/stream-keeper.ts";
 import type { OpenNode } from "../../engine/open/open-node.ts";
-import { LeaderKeeper } from "../../sharding/leader-keeper.ts";
-import { ReplicaKeeper } from "../../sharding/replica-keeper.ts";
-import type { ControlParts } from "../../sharding/shard-control.ts";
+import { LeaderReconciler } from "../../sharding/leader-keeper.ts";
+import { ReplicaReconciler } from "../../sharding/replica-keeper.ts";
+import type { ShardControlParts } from "../../sharding/shard-control.ts";
 import type { Shards } from "../../sharding/shards.ts";
 import type { ListenContext } from "../server.ts";
 
@@ -15,7 +15,7 @@ export function startKeepers(
   shards: Shards,
   node: OpenNode,
   { clock, log, config }: Pick<ListenContext, "clock" | "log" | "config">,
-): Pick<ControlParts, "leaders" | "replicas"> {
+): Pick<ShardControlParts, "leaders" | "replicas"> {
   const process = must(node.process);
   const { replaceAfterMs } = must(config.cluster);
   void reconcileStreams({
@@ -31,7 +31,14 @@ export function startKeepers(
     info: (message: string): void => log.info({}, message),
     warn: (message: string): void => log.warn({}, message),
   };
-  const leaders = new LeaderKeeper(shards, process, clock);
-  const replicas = new ReplicaKeeper({ shards, process, leaders, clock, replaceAfterMs, ...logs });
+  const leaders = new LeaderReconciler(shards, process, clock);
+  const replicas = new ReplicaReconciler({
+    shards,
+    process,
+    leaders,
+    clock,
+    replaceAfterMs,
+    ...logs,
+  });
   return { leaders, replicas };
 }

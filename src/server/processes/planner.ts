@@ -8,17 +8,17 @@ import { shardsHeldBy } from "../../cluster/assignment.ts";
 import type { ReplicaAssignment, ReplicaCount } from "../../cluster/assignment.ts";
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { firstMap } from "../../sharding/moves/drop-maps.ts";
+import { firstNamespaceWithMap } from "../../sharding/moves/drop-maps.ts";
 import {
-  planIn,
+  readShardPlan,
   processesNeeded,
-  spreadOver,
+  withShardCount,
   withoutCluster,
   withReplicas,
 } from "../../sharding/placement/plan.ts";
-import type { Plan } from "../../sharding/placement/plan.ts";
+import type { ShardPlan } from "../../sharding/placement/plan.ts";
 import { planKey, storedShards } from "../../engine/layout/rows.ts";
-import { keepingShards } from "../../sharding/shard-control.ts";
+import { withKeptShards } from "../../sharding/shard-control.ts";
 import type { Shards } from "../../sharding/shards.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -64,7 +64,8 @@ export class Planner {
     const changes = [this.#wanted(engine), this.#wantedReplicas(engine)];
     this.isEntering = false;
     if (changes.some((change) => change !== undefined)) {
-      const wanted = (plan: Plan) => changes.reduce((next, change) => change?.(next) ?? next, plan);
+      const wanted = (plan: ShardPlan) =>
+        changes.reduce((next, change) => change?.(next) ?? next, plan);
       await balancer.change(wanted).catch((error: unknown) => {
         log.warn({}, `The number of shards is unchanged: ${toCronosError(error).message}`);
       });
@@ -105,7 +106,7 @@ export class Planner {
    * Changes the plan once the supervisor has caught up, so that a shard being removed gets no
    * slots.
    */
-  async change({ balancer }: Shards, change: (plan: Plan) => Plan): Promise<void> {
+  async change({ balancer }: Shards, change: (plan: ShardPlan) => ShardPlan): Promise<void> {
     if (this.#unfollowed > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     return balancer.change((plan) => {
       if (this.#unfollowed === 0) return change(plan);
@@ -117,25 +118,25 @@ export class Planner {
    * Returns the plan change that --processes requires, if any. The nodes of a cluster may have
    * different settings, so only the node that creates the plan applies its setting.
    */
-  #wanted({ shardParts: { shard } }: Engine): ((plan: Plan) => Plan) | undefined {
+  #wanted({ shardParts: { shard } }: Engine): ((plan: ShardPlan) => ShardPlan) | undefined {
     const { processes, isNode, log } = this.#parts;
     const count = processes === "auto" ? Math.min(availableParallelism(), SHARDS_MAX) : processes;
-    const stored = planIn(shard.tip);
+    const stored = readShardPlan(shard.tip);
     const hasLeft = !isNode && withoutCluster(stored) !== stored;
     if (count === "last") return hasLeft ? withoutCluster : undefined;
-    if (!isNode) return (plan) => spreadOver(withoutCluster(plan), count);
+    if (!isNode) return (plan) => withShardCount(withoutCluster(plan), count);
     const { length } = stored.map.owners;
     if (length === 1 && shard.tip.get(planKey) === undefined) {
-      return (plan) => keepingShards(spreadOver(plan, count), plan);
+      return (plan) => withKeptShards(withShardCount(plan, count), plan);
     }
     const text = `The cluster keeps its ${length} shards: use cronosdb cluster add or drain`;
     if (count !== length) log.info({ processes }, text);
     return undefined;
   }
 
-  #wantedReplicas({ shardParts: { shard } }: Engine): ((plan: Plan) => Plan) | undefined {
+  #wantedReplicas({ shardParts: { shard } }: Engine): ((plan: ShardPlan) => ShardPlan) | undefined {
     const { isNode, log } = this.#parts;
-    const stored = planIn(shard.tip).replicas ?? "all";
+    const stored = readShardPlan(shard.tip).replicas ?? "all";
     const { replicas = stored } = this.#parts;
     if (!isNode || (stored === "all" && replicas === "all")) return undefined;
     if (this.isEntering || shard.tip.get(planKey) === undefined) {
@@ -158,7 +159,7 @@ export class Planner {
       },
       seriesModels,
     } = engine;
-    const assignment = this.#parts.isNode ? (announced ?? planIn(tip)) : {};
+    const assignment = this.#parts.isNode ? (announced ?? readShardPlan(tip)) : {};
     const stored = storedShards(tip);
     const count = countAllKeys(tip) + seriesModels.catalog.databases.length;
     const planned: Planned = {
@@ -166,9 +167,9 @@ export class Planner {
       count: processesNeeded(tip),
       held: shardsHeldBy(assignment, this.#parts.nodeId, processesNeeded(tip)),
       stored,
-      wanted: planIn(tip).map.shards.length,
+      wanted: readShardPlan(tip).map.shards.length,
       isReached,
-      isEmpty: stored === 1 && count === 0 && firstMap(tip) === undefined,
+      isEmpty: stored === 1 && count === 0 && firstNamespaceWithMap(tip) === undefined,
     };
     if (JSON.stringify(planned) === this.#told) return;
     this.#told = JSON.stringify(planned);

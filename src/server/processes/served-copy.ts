@@ -1,7 +1,7 @@
 /**
  * Lets the other processes of a cluster node read this process's replica, as leader or follower.
  */
-import { NodeCopies } from "../../sharding/copies/node-copies.ts";
+import { NodeReplicas } from "../../sharding/copies/node-copies.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
 import { Clients } from "../../protocols/clients.ts";
@@ -15,7 +15,7 @@ import type { ShardPlace } from "./messages.ts";
 
 export interface ServedCopy {
   readonly oldReads: OldReads;
-  /** Prepares the node's replicas for a stale read. See NodeCopies.show(). */
+  /** Prepares the node's replicas for a stale read. See NodeReplicas.show(). */
   show(): Promise<boolean>;
   /** Stops serving the replica. Call this before closing its database. */
   close(): void;
@@ -30,10 +30,15 @@ export function copyServer(
 ): ServeCopy {
   const onFault = (err: unknown): void => log.error({ err }, "A link failed");
   const addressOf = (shard: number): string => `${linksDir}/copy-${shard}`;
-  let last: NodeCopies | undefined;
+  let last: NodeReplicas | undefined;
   let started = Promise.resolve();
   return (engine, clients = new Clients(clock, engine.users)) => {
-    const copies = new NodeCopies(engine, { own, network: new RealNetwork(), addressOf, onFault });
+    const copies = new NodeReplicas(engine, {
+      own,
+      network: new RealNetwork(),
+      addressOf,
+      onFault,
+    });
     const resp = commandParts({ engine, clock, log, clients, config, configNow: () => config });
     const refresh = (): void => engine.refresh("keys");
     const oldReads = new CopyReads(copies, { ...resp, table: commandTable }, refresh);

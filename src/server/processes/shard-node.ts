@@ -4,7 +4,7 @@ import type { Role } from "../../cluster/cluster-view.ts";
 import type { Leader } from "../../cluster/node-options.ts";
 import { shardCountOf } from "../../cluster/roster.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { KeptMetrics } from "../../sharding/topics/topic-loads.ts";
+import { BufferedMetrics } from "../../sharding/topics/topic-loads.ts";
 import { noMetrics } from "../../engine/common/metrics.ts";
 import { openNode } from "../../engine/open/open-node.ts";
 import type { OpenNode } from "../../engine/open/open-node.ts";
@@ -48,7 +48,7 @@ export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode
     onSurplus: () => void tell({ kind: "surplus" }),
     info: (message) => log.info({}, message),
     lead: async (open) => {
-      const engine = await open({ metrics: new KeptMetrics(), warn });
+      const engine = await open({ metrics: new BufferedMetrics(), warn });
       const failed = (error: unknown): void => fail(toCronosError(error).message, options);
       return leadShard(engine, options.serve(engine, await node), failed);
     },

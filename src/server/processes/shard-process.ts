@@ -9,7 +9,7 @@ import { must } from "../../base/assert.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { KeptMetrics } from "../../sharding/topics/topic-loads.ts";
+import { BufferedMetrics } from "../../sharding/topics/topic-loads.ts";
 import type { OpenNode } from "../../engine/open/open-node.ts";
 import { open } from "../../engine/open/open.ts";
 import type { ShardOpenOptions } from "../../engine/open/open.ts";
@@ -150,7 +150,7 @@ export class ShardProcess {
     const { log } = this.#parts;
     const warn = (message: string): void => log.warn({}, message);
     const info = (message: string): void => log.info({}, message);
-    const engine = await this.#open({ warn, info, metrics: new KeptMetrics() });
+    const engine = await this.#open({ warn, info, metrics: new BufferedMetrics() });
     const stop = await this.#serveClients(engine);
     await this.#ready();
     return () => stop().then(() => engine.close());

@@ -9,16 +9,20 @@ import { notRunError } from "../../base/outcome.ts";
 import type { Links, LinkService } from "../../cluster/links.ts";
 import { followerError } from "../../shard/following-shard.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import type { KeysUse } from "../transactions/coordinator.ts";
+import type { ShardKeyAccess } from "../transactions/coordinator.ts";
 import { keyOperations } from "../transactions/key-operations.ts";
-import type { ArgumentsOf, KeyOperation, ResultOf } from "../transactions/key-operations.ts";
+import type {
+  KeyOperationArguments,
+  KeyOperation,
+  KeyOperationResult,
+} from "../transactions/key-operations.ts";
 import type { ShardParts } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
-import { Trials } from "../transactions/prepared-writes.ts";
+import { TrialRunner } from "../transactions/prepared-writes.ts";
 import { mapKey, noBytes, placementIn } from "../../engine/layout/rows.ts";
 import type { KeyCalls } from "../keys/several-keys.ts";
 
-const trials = new Trials();
+const trials = new TrialRunner();
 
 interface Calls {
   operate(
@@ -29,7 +33,7 @@ interface Calls {
   ): unknown;
 }
 
-export class CopiedKeys implements KeyCalls {
+export class ReplicaKeys implements KeyCalls {
   readonly #parts: ShardParts & { readonly links: Links };
   readonly #service: LinkService<Calls>;
   #known = { row: noBytes as Uint8Array, map: placementIn(undefined) };
@@ -66,10 +70,10 @@ export class CopiedKeys implements KeyCalls {
   }
 
   async operate<Name extends KeyOperation>(
-    { shard, namespace, isWrite }: KeysUse,
+    { shard, namespace, isWrite }: ShardKeyAccess,
     name: Name,
-    ...args: ArgumentsOf<Name>
-  ): Promise<ResultOf<Name>> {
+    ...args: KeyOperationArguments<Name>
+  ): Promise<KeyOperationResult<Name>> {
     if (isWrite) throw followerError();
     const { version } = this.map;
     return (await this.#service.call(shard, "operate", version, namespace, name, args)) as never;
@@ -85,14 +89,14 @@ export class CopiedKeys implements KeyCalls {
    */
   readOwn<T>(session: Session, version: number, read: () => T): T {
     const { shard } = this.#parts;
-    if (this.map.version !== version || this.map.isMoving) throw notInCopy();
+    if (this.map.version !== version || this.map.isMoving) throw slotsMovingError();
     let result: T | undefined;
     trials.run(shard.now, shard.durable, (tx) => void (result = session.within(tx, read)));
     return result as T;
   }
 }
 
-function notInCopy(): CronosError {
+function slotsMovingError(): CronosError {
   const text = "Slots are moving, so this node cannot serve stale reads: send it again";
   return notRunError(text);
 }

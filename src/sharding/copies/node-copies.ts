@@ -14,9 +14,9 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { within } from "../../ports/sleep.ts";
 import { followerError } from "../../shard/following-shard.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { CopiedDocuments, isReadOfDocuments } from "../documents/copied-documents.ts";
-import { CopiedTopics, isReadOfTopics } from "../topics/copied-topics.ts";
-import type { TopicShare } from "../topics/copied-topics.ts";
+import { ReplicaDocuments, isDocumentRead } from "../documents/copied-documents.ts";
+import { ReplicaTopics, isTopicRead } from "../topics/copied-topics.ts";
+import type { TopicPartitions } from "../topics/copied-topics.ts";
 import { servePoints } from "../points/serve-points.ts";
 import { AllKeys } from "../keys/all-keys.ts";
 import { routedKeys } from "../keys/routed-keys.ts";
@@ -24,34 +24,34 @@ import type { WithCoordinator } from "../keys/routed-keys.ts";
 import { routedZMap } from "../keys/routed-zmap.ts";
 import { hasReached } from "../../engine/layout/rows.ts";
 import type { OtherShards } from "../../engine/parts/other-shards.ts";
-import { CopiedKeys } from "./copied-keys.ts";
+import { ReplicaKeys } from "./copied-keys.ts";
 
-const reads = /^(?:cop(?:y|ied)|points\.(?:open|ask|release|windows|bytes)$)/;
+const readOnlyCalls = /^(?:cop(?:y|ied)|points\.(?:open|ask|release|windows|bytes)$)/;
 
-export type CopiesOptions = Pick<LinksParts, "own" | "network" | "addressOf" | "onFault">;
+export type NodeReplicasOptions = Pick<LinksParts, "own" | "network" | "addressOf" | "onFault">;
 
 interface Calls {
   /**
    * Refreshes the replica, and returns whether it has the data for this slot map version and these
    * topics.
    */
-  show(version: number, topics: readonly TopicShare[]): boolean;
+  show(version: number, topics: readonly TopicPartitions[]): boolean;
 }
 
-export class NodeCopies {
+export class NodeReplicas {
   readonly links: Links;
-  readonly keys: CopiedKeys;
-  readonly documents: CopiedDocuments;
+  readonly keys: ReplicaKeys;
+  readonly documents: ReplicaDocuments;
   readonly #engine: Engine;
-  readonly #topics: CopiedTopics;
+  readonly #topics: ReplicaTopics;
   readonly #service: LinkService<Calls>;
 
   /** The links are not opened until start(), so callers can still register services on them. */
-  constructor(engine: Engine, options: CopiesOptions) {
+  constructor(engine: Engine, options: NodeReplicasOptions) {
     const { series, topics, ...own } = engine.shardParts;
     const refusal: LinksParts["refusal"] = (name, args) => {
-      const isRead = isReadOfTopics(name, args) || isReadOfDocuments(name, args);
-      return isRead || reads.test(name) ? undefined : followerError();
+      const isRead = isTopicRead(name, args) || isDocumentRead(name, args);
+      return isRead || readOnlyCalls.test(name) ? undefined : followerError();
     };
     // These links never cause writes, so they need not exchange the shards' times.
     const time = { now: 0, notBefore: () => {} };
@@ -60,9 +60,9 @@ export class NodeCopies {
     const links = new Links({ ...options, clock, time, refusal, mayBeAbsent: true });
     this.#engine = engine;
     this.links = links;
-    this.keys = new CopiedKeys({ ...own, links });
-    this.documents = new CopiedDocuments(engine, links);
-    this.#topics = new CopiedTopics({ ...own, ...topics, links, isCopy: true });
+    this.keys = new ReplicaKeys({ ...own, links });
+    this.documents = new ReplicaDocuments(engine, links);
+    this.#topics = new ReplicaTopics({ ...own, ...topics, links, isCopy: true });
     const points = servePoints({ ...own, ...series, links, isCopy: true });
     this.#service = links.offer<Calls>("copy", {
       show: (_from, version, shares) => {

@@ -17,12 +17,12 @@ import type { MovePhase } from "../../models/documents/placement.ts";
 import { documentsHead, HEAD_BYTES, rangeOf, receiptKind } from "../../models/documents/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { RowMover } from "../moves/row-mover.ts";
-import type { Copy } from "../moves/row-mover.ts";
-import type { CopyProgress, MovingRows, Piece } from "../moves/row-sender.ts";
+import type { IncomingCopy } from "../moves/row-mover.ts";
+import type { CopyProgress, MovingRows, CopyPiece } from "../moves/row-sender.ts";
 import type { ChangeOutbox } from "./change-outbox.ts";
-import { CopyWriter } from "./copy-writer.ts";
+import { BucketCopyWriter } from "./copy-writer.ts";
 import type { CopiedDocument } from "./copy-writer.ts";
-import type { PartsHost } from "./part-server.ts";
+import type { BucketPartsHost } from "./part-server.ts";
 
 /**
  * The number of rows per pull. A target indexes them in one operation, which blocks its other
@@ -30,35 +30,35 @@ import type { PartsHost } from "./part-server.ts";
  */
 const PIECE_ROWS = 1_000;
 
-export interface MoveName extends Pick<Bucket, "namespaceId" | "name"> {
+export interface BucketMoveId extends Pick<Bucket, "namespaceId" | "name"> {
   /** The bucket id of the new copy. */
   readonly id: number;
 }
 
-export interface CopyCalls {
+export interface BucketCopyCalls {
   /** Waits until this shard has stored the move's phase and all earlier writes have finished. */
-  reach(move: MoveName, phase: MovePhase): void;
-  begin(move: MoveName, source: number): void;
+  reach(move: BucketMoveId, phase: MovePhase): void;
+  begin(move: BucketMoveId, source: number): void;
   pull(source: number, isFinal: boolean): CopyProgress;
   /**
    * Syncs the copy to disk and returns its definition, which records the indexed fields that
    * contain arrays.
    */
-  finish(move: MoveName): Buffer;
+  finish(move: BucketMoveId): Buffer;
   end(): void;
 }
 
-export class BucketCopies {
-  readonly service: LinkService<CopyCalls>;
-  readonly #host: PartsHost;
+export class BucketCopier {
+  readonly service: LinkService<BucketCopyCalls>;
+  readonly #host: BucketPartsHost;
   /** The writer of the new copy, while this shard is the target of a move. */
-  #writer: CopyWriter | undefined;
+  #writer: BucketCopyWriter | undefined;
 
-  constructor(host: PartsHost, outbox: ChangeOutbox) {
+  constructor(host: BucketPartsHost, outbox: ChangeOutbox) {
     this.#host = host;
-    const rows = new RowMover<MoveName, undefined>(host, {
+    const rows = new RowMover<BucketMoveId, undefined>(host, {
       name: "bucket rows",
-      interrupted: moveInterrupted,
+      interrupted: moveInterruptedError,
       rowsOf: (move, target) => rowsFor(this.#find(move), target),
       stateOf: () => undefined,
       lastWrite: async (move) => {
@@ -73,17 +73,17 @@ export class BucketCopies {
       rows.end();
       this.#writer = undefined;
     };
-    this.service = host.links.offer<CopyCalls>("bucket moves", {
+    this.service = host.links.offer<BucketCopyCalls>("bucket moves", {
       reach: (_from, move, phase) => this.#reach(move, phase),
       begin: async (_from, move, source) => {
         const namespace = host.namespaces.pathOf(move.namespaceId) ?? String(move.namespaceId);
-        this.#writer = new CopyWriter(namespace, this.#find(move));
+        this.#writer = new BucketCopyWriter(namespace, this.#find(move));
         // Each attempt uses new ids, so there are no leftover rows to clear.
         await rows.begin(source, move, async () => {});
       },
       pull: (_from, source, isFinal) => {
         const copy = rows.copyFrom(source);
-        if (copy === undefined) throw moveInterrupted();
+        if (copy === undefined) throw moveInterruptedError();
         return rows.pull(copy, { isFinal });
       },
       finish: async (_from, move) => {
@@ -97,21 +97,21 @@ export class BucketCopies {
     host.links.onDown((other) => void (other === META_SHARD && end()));
   }
 
-  async #reach(move: MoveName, phase: MovePhase): Promise<void> {
+  async #reach(move: BucketMoveId, phase: MovePhase): Promise<void> {
     const { catalog, shard, traffic } = this.#host;
     await catalog.whenCurrent();
-    if (this.#find(move).placement?.move?.phase !== phase) throw moveInterrupted();
+    if (this.#find(move).placement?.move?.phase !== phase) throw moveInterruptedError();
     await (phase === "held" ? traffic.writesDone(move.name) : shard.tipDurable());
   }
 
   /** Returns the bucket that is being moved. Throws if the move was cancelled. */
-  #find({ namespaceId, name, id }: MoveName): Bucket {
+  #find({ namespaceId, name, id }: BucketMoveId): Bucket {
     const bucket = this.#host.parts.buckets.catalog.find(this.#host.shard.tip, namespaceId, name);
-    if (bucket === undefined || movedBucket(bucket)?.id !== id) throw moveInterrupted();
+    if (bucket === undefined || movedBucket(bucket)?.id !== id) throw moveInterruptedError();
     return bucket;
   }
 
-  #apply(tx: Transaction, { rows }: Piece, { what, source }: Copy<MoveName>): void {
+  #apply(tx: Transaction, { rows }: CopyPiece, { what, source }: IncomingCopy<BucketMoveId>): void {
     this.#find(what);
     const documents: CopiedDocument[] = [];
     for (const [key, value] of rows) {
@@ -122,8 +122,8 @@ export class BucketCopies {
     this.#writerOf(what).write(tx, source, documents);
   }
 
-  #writerOf(move: MoveName): CopyWriter {
-    if (this.#writer?.copy.id !== move.id) throw moveInterrupted();
+  #writerOf(move: BucketMoveId): BucketCopyWriter {
+    if (this.#writer?.copy.id !== move.id) throw moveInterruptedError();
     return this.#writer;
   }
 }
@@ -143,7 +143,7 @@ function rowsFor(bucket: Bucket, target: number): MovingRows {
   };
 }
 
-export function moveInterrupted(): CronosError {
+export function moveInterruptedError(): CronosError {
   const text = "The move was interrupted by a restart, or by a change of the bucket's definition";
   return new CronosError("UNAVAILABLE", text);
 }

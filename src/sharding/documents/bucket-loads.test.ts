@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { BucketShards, numbered } from "../../../test/support/spread-buckets.ts";
-import { ROUND_MS } from "../placement/load-balancer.ts";
+import { BALANCER_ROUND_MS } from "../placement/load-balancer.ts";
 
 /**
  * Puts buckets a and b on shard 1, with 700 and 500 calls per second in the current balancer round.
@@ -19,7 +19,7 @@ async function overloaded(t: TestContext) {
     await db.move(bucket, 1);
     for (let left = calls; left > 0; left--) await engine.documents.stats(session.context, bucket);
   }
-  await db.all.time.advance(ROUND_MS - 200 - db.all.time.monotonic());
+  await db.all.time.advance(BALANCER_ROUND_MS - 200 - db.all.time.monotonic());
   const shards = () =>
     engine.documents.listBuckets(session.context).flatMap(({ layout }) => layout.shards);
   return { db, shards };
@@ -31,7 +31,7 @@ test("the balancer moves a busy bucket, and no call fails", async (t) => {
   let added = 0;
   const work = async (process: number): Promise<void> => {
     const client = db.all.connect(process);
-    for (; db.all.time.monotonic() < ROUND_MS + 300; added += 3) {
+    for (; db.all.time.monotonic() < BALANCER_ROUND_MS + 300; added += 3) {
       assert.equal((await db.send({ update: "a", updates: [update, update] }, process))["n"], 2);
       const reply = await client.call('BUCKET.UPDATE a {"_id":0} {"$inc":{"k":1}}');
       assert.ok(Array.isArray(reply), String(reply));

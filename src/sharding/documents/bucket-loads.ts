@@ -4,10 +4,10 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import { figuresOf } from "../../models/documents/figures.ts";
 import { isMovable } from "../../models/documents/placement-rules.ts";
 import { placementOf } from "../../models/documents/placement.ts";
-import type { UnitKind } from "../placement/load-balancer.ts";
-import type { Unit } from "../placement/next-move.ts";
+import type { LoadUnitKind } from "../placement/load-balancer.ts";
+import type { LoadUnit } from "../placement/next-move.ts";
 import type { BucketPlacer } from "./bucket-placer.ts";
-import type { PartsHost } from "./part-server.ts";
+import type { BucketPartsHost } from "./part-server.ts";
 
 /**
  * The size of the largest bucket that is moved automatically. A move needs disk space for a second
@@ -18,7 +18,7 @@ const MOVED_BYTES_MAX = 1024 ** 3;
  * A bucket is not moved for this long after a transaction used it, because a move aborts open
  * transactions.
  */
-const TRANSACTION_MS = 10 * 60_000;
+const PINNED_AFTER_TRANSACTION_MS = 10 * 60_000;
 /**
  * Above this many buckets, the counts per shard are computed once per balancer round instead of for
  * each new bucket.
@@ -33,8 +33,8 @@ interface Calls {
   take(): Map<number, { readonly calls: number; readonly bytes: number }>;
 }
 
-export class BucketLoads implements UnitKind {
-  readonly #host: PartsHost;
+export class BucketLoads implements LoadUnitKind {
+  readonly #host: BucketPartsHost;
   readonly #placer: () => BucketPlacer;
   readonly #service: LinkService<Calls>;
   /** The monotonic time in ms at which a transaction last used each bucket, by bucket id. */
@@ -45,7 +45,7 @@ export class BucketLoads implements UnitKind {
   /**
    * `placer` exists only on the meta shard. Other shards only reply to requests for their loads.
    */
-  constructor(host: PartsHost, placer: () => BucketPlacer) {
+  constructor(host: BucketPartsHost, placer: () => BucketPlacer) {
     this.#host = host;
     this.#placer = placer;
     this.#service = host.links.offer<Calls>("bucket loads", {
@@ -74,7 +74,7 @@ export class BucketLoads implements UnitKind {
     if (this.#counts !== undefined) this.#counts[shard] = this.countOn(shard) + 1;
   }
 
-  async measure(seconds: number): Promise<Unit[]> {
+  async measure(seconds: number): Promise<LoadUnit[]> {
     const { routes, links } = this.#host;
     const placer = this.#placer();
     this.#counts = undefined;
@@ -92,7 +92,7 @@ export class BucketLoads implements UnitKind {
           id: `bucket ${bucket.uuid.toString("hex")}${key === undefined ? "" : ` ${shard}`}`,
           shard,
           load: calls / seconds,
-          mayMove: () => key === undefined && bytes <= MOVED_BYTES_MAX && this.#isFree(bucket),
+          mayMove: () => key === undefined && bytes <= MOVED_BYTES_MAX && this.#mayMove(bucket),
           move: async (to: number) => placer.place(bucket, to),
         };
       });
@@ -103,10 +103,10 @@ export class BucketLoads implements UnitKind {
     const all = this.#transacted;
     const now = this.#host.clock.monotonic();
     for (const id of this.#host.traffic.takeTransacted()) all.set(id, now);
-    for (const [id, at] of all) if (now - at > TRANSACTION_MS) all.delete(id);
+    for (const [id, at] of all) if (now - at > PINNED_AFTER_TRANSACTION_MS) all.delete(id);
   }
 
-  #isFree(bucket: Bucket): boolean {
+  #mayMove(bucket: Bucket): boolean {
     if (bucket.indexes.some(({ state }) => state === "building")) return false;
     return isMovable(bucket) && !this.#transacted.has(bucket.id) && !this.#placer().isMoving;
   }

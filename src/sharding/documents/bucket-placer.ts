@@ -13,14 +13,14 @@ import { placementOf } from "../../models/documents/placement.ts";
 import type { Layout } from "../../models/documents/placement.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
-import { cancelMoves, moveBucket } from "./move-bucket.ts";
-import type { MovesHost } from "./move-bucket.ts";
+import { cancelBucketMoves, moveBucket } from "./move-bucket.ts";
+import type { BucketMoveHost } from "./move-bucket.ts";
 
 const TRIES_MAX = 5;
 const PAUSE_MS = 500;
 const WAITING_MAX = 1_000;
 
-export interface PlacerParts {
+export interface BucketPlacerParts {
   /** Returns the shards that own slots both now and in the plan. */
   readonly owners: () => readonly number[];
   readonly loadBalancer: LoadBalancer;
@@ -36,17 +36,17 @@ type ChooseLayout = (now: Layout) => Layout | undefined;
 export class BucketPlacer {
   /** The reason why the last move failed, if it did. */
   problem: string | undefined;
-  readonly #host: MovesHost & PlacerParts;
+  readonly #host: BucketMoveHost & BucketPlacerParts;
   #last: Promise<unknown>;
   #waiting = 0;
 
-  constructor(host: MovesHost & PlacerParts) {
+  constructor(host: BucketMoveHost & BucketPlacerParts) {
     this.#host = host;
     const interrupted = this.buckets.filter(({ placement }) => placement?.move !== undefined);
-    this.#last = cancelMoves(host);
+    this.#last = cancelBucketMoves(host);
     for (const bucket of interrupted) this.#restart(bucket);
-    host.routes.onChange(() => this.#spread());
-    host.links.onUp(() => this.#spread());
+    host.routes.onChange(() => this.#redistribute());
+    host.links.onUp(() => this.#redistribute());
   }
 
   get isMoving(): boolean {
@@ -101,7 +101,7 @@ export class BucketPlacer {
     const layout = choose();
     if (bucket === undefined) throw new CronosError("NOT_FOUND", `No bucket '${name.name}'`);
     this.problem = undefined;
-    if (!this.isMoving && isSame(placementOf(bucket), layout)) return Promise.resolve();
+    if (!this.isMoving && isSameLayout(placementOf(bucket), layout)) return Promise.resolve();
     this.#host.links.requireUpgraded(`${layout.key ? "divide" : "move"} bucket '${name.name}'`);
     checkLayout(bucket, layout);
     return this.#move(name, choose);
@@ -122,11 +122,11 @@ export class BucketPlacer {
     this.#move(bucket, choose).catch(() => {});
   }
 
-  #spread(): void {
+  #redistribute(): void {
     const choose: ChooseLayout = ({ key }) => key && { key, shards: this.#owners };
     for (const bucket of this.buckets) {
       const now = placementOf(bucket);
-      if (!isSame(now, choose(now) ?? now)) this.#move(bucket, choose).catch(() => {});
+      if (!isSameLayout(now, choose(now) ?? now)) this.#move(bucket, choose).catch(() => {});
     }
   }
 
@@ -147,7 +147,7 @@ export class BucketPlacer {
     for (let tries = 1; ; tries++) {
       const bucket = this.#find(name);
       const layout = bucket && choose(placementOf(bucket));
-      if (!bucket || !layout || isSame(placementOf(bucket), layout)) return;
+      if (!bucket || !layout || isSameLayout(placementOf(bucket), layout)) return;
       try {
         await moveBucket(this.#host, bucket, layout);
         this.problem = undefined;
@@ -165,7 +165,7 @@ export class BucketPlacer {
   }
 }
 
-function isSame(a: Layout, b: Layout): boolean {
+function isSameLayout(a: Layout, b: Layout): boolean {
   const textOf = ({ shards, key }: Layout) => JSON.stringify([shards, [...(key?.keys() ?? [])]]);
   return textOf(a) === textOf(b);
 }

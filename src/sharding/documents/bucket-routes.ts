@@ -22,15 +22,20 @@ import {
   placementOf,
 } from "../../models/documents/placement.ts";
 import { sleep } from "../../ports/sleep.ts";
-import { bucketMoved, isAnswerLost, notDone, voided } from "../links/own-shard.ts";
-import { callOn, isWriteCall, contextIn } from "./documents-host.ts";
-import type { CallName, ResultOf } from "./documents-host.ts";
-import { runOnPart } from "./part-call.ts";
-import type { PartCall } from "./part-call.ts";
-import { currentBucket, PartServer, unseenEvents } from "./part-server.ts";
-import type { AddressedCall, PartsHost } from "./part-server.ts";
+import {
+  reasonBucketMoved,
+  isOutcomeUnknown,
+  unknownToAborted,
+  abortedError,
+} from "../links/own-shard.ts";
+import { invokeDocumentCall, isWriteCall, openNamespaceContext } from "./documents-host.ts";
+import type { DocumentCallName, DocumentResultOf } from "./documents-host.ts";
+import { runOnBucketPart } from "./part-call.ts";
+import type { BucketPartCall } from "./part-call.ts";
+import { currentBucket, BucketPartServer, whenChangesVisible } from "./part-server.ts";
+import type { AddressedCall, BucketPartsHost } from "./part-server.ts";
 
-const AGAIN_MS = 5;
+const RETRY_MS = 5;
 /**
  * The longest time that a transaction waits for a move before it reports the conflict. Without the
  * wait, it would use up its retries during the move.
@@ -38,38 +43,38 @@ const AGAIN_MS = 5;
 const CONFLICT_MS_MAX = 250;
 
 /** A call's context, with the bucket's definition at the time the call was routed. */
-export interface Target {
+export interface BucketTarget {
   readonly context: CallContext;
   readonly namespace: string;
   readonly bucket: Bucket;
 }
 
 export class BucketRoutes {
-  readonly host: PartsHost;
-  readonly #server: PartServer;
+  readonly host: BucketPartsHost;
+  readonly #server: BucketPartServer;
   /** The number of writes to bucket parts that each transaction has completed. */
   readonly #writes = new WeakMap<object, number>();
 
-  constructor(host: PartsHost) {
+  constructor(host: BucketPartsHost) {
     this.host = host;
-    this.#server = new PartServer(host);
+    this.#server = new BucketPartServer(host);
   }
 
   /**
    * Runs a call on the bucket's shard, or passes it to `divided` if the bucket has several shards.
    */
-  route<Name extends CallName>(
+  route<Name extends DocumentCallName>(
     context: CallContext,
-    call: PartCall<Name>,
-    divided: (target: Target) => MaybePromise<ResultOf<Name>>,
-  ): MaybePromise<ResultOf<Name>> {
+    call: BucketPartCall<Name>,
+    divided: (target: BucketTarget) => MaybePromise<DocumentResultOf<Name>>,
+  ): MaybePromise<DocumentResultOf<Name>> {
     const { links, traffic, calls } = this.host;
     const name = call.request.bucket;
     return this.retrying(context, name, () => {
       const target = this.find(context, name);
       if (target === undefined && links.own !== META_SHARD) return this.onMeta(context, call);
-      let result: MaybePromise<ResultOf<Name>>;
-      if (target === undefined) result = callOn(calls, context, call);
+      let result: MaybePromise<DocumentResultOf<Name>>;
+      if (target === undefined) result = invokeDocumentCall(calls, context, call);
       else {
         const { shards } = placementOf(target.bucket);
         result = shards.length > 1 ? divided(target) : this.on(target, shards[0] as number, call);
@@ -82,7 +87,7 @@ export class BucketRoutes {
    * Looks up the bucket. Returns undefined if it does not exist or only the meta shard knows it.
    * Throws bucketAway() if the call cannot be routed now.
    */
-  find(context: CallContext, name: string): Target | undefined {
+  find(context: CallContext, name: string): BucketTarget | undefined {
     if (!this.host.catalog.isCurrent) throw bucketAway(name);
     const bucket = currentBucket(this.host, context, name);
     if (bucket !== undefined && isHeld(bucket)) throw bucketAway(name);
@@ -109,10 +114,10 @@ export class BucketRoutes {
     }
   }
 
-  onMeta<Name extends CallName>(
+  onMeta<Name extends DocumentCallName>(
     context: CallContext,
-    call: PartCall<Name>,
-  ): Promise<ResultOf<Name>> {
+    call: BucketPartCall<Name>,
+  ): Promise<DocumentResultOf<Name>> {
     if (context.transaction !== undefined) throw bucketAway(call.request.bucket);
     return this.#server.call(META_SHARD, { ...call, namespace: context.namespaceName }, context);
   }
@@ -121,29 +126,29 @@ export class BucketRoutes {
    * Like send(), but runs the call synchronously if the part is local. Must be called in the same
    * tick as the find() that returned `target`.
    */
-  on<Name extends CallName>(
-    target: Target,
+  on<Name extends DocumentCallName>(
+    target: BucketTarget,
     shard: number,
-    call: PartCall<Name>,
-  ): MaybePromise<ResultOf<Name>> {
+    call: BucketPartCall<Name>,
+  ): MaybePromise<DocumentResultOf<Name>> {
     const { links, held, traffic } = this.host;
     const { context, bucket } = target;
     const isDirect =
       context.transaction === undefined ? held.isEmpty : isOnlyOn(bucket, META_SHARD);
     if (shard !== links.own || !isDirect || call.mode) return this.send(target, shard, call);
     if (this.host.batches.of(context)?.links.size) return this.send(target, shard, call);
-    if (unseenEvents(this.host, context, bucket.name) !== undefined) context.seeNewest();
+    if (whenChangesVisible(this.host, context, bucket.name) !== undefined) context.seeNewest();
     traffic.count(bucket.id);
     const part = { context, bucket, address: undefined };
-    return runOnPart(this.host, part, call) as MaybePromise<ResultOf<Name>>;
+    return runOnBucketPart(this.host, part, call) as MaybePromise<DocumentResultOf<Name>>;
   }
 
   /** Runs a call on one part. Rejects with bucketAway() if the target is out of date. */
-  async send<Name extends CallName>(
-    target: Target,
+  async send<Name extends DocumentCallName>(
+    target: BucketTarget,
     shard: number,
-    { name, request, mode, snapshot, staysOnShard, locksNewest }: PartCall<Name>,
-  ): Promise<ResultOf<Name>> {
+    { name, request, mode, snapshot, staysOnShard, locksNewest }: BucketPartCall<Name>,
+  ): Promise<DocumentResultOf<Name>> {
     const { links, clock, batches } = this.host;
     const { context, namespace, bucket } = target;
     const batch = batches.of(context);
@@ -162,16 +167,16 @@ export class BucketRoutes {
     // The part must see the session's earlier writes, and the definition that the session saw.
     if (context.pending) await context.settled();
     if (batch !== undefined) await batches.turnTo(batch, shard);
-    for (const since = clock.monotonic(); ; await sleep(clock, AGAIN_MS)) {
+    for (const since = clock.monotonic(); ; await sleep(clock, RETRY_MS)) {
       const starting = links.whenUp(shard);
       if (starting !== undefined) await starting;
       if (batch !== undefined) batches.use(batch, shard);
       try {
         return await this.#server.call(shard, call, context);
       } catch (error) {
-        const isLostRead = isAnswerLost(error) && !isWriteCall(name) && mode === undefined;
+        const isLostRead = isOutcomeUnknown(error) && !isWriteCall(name) && mode === undefined;
         const isBehind = isBucketAway(error) && this.#isCurrent(bucket);
-        if (!(isLostRead || isBehind) || this.#isLate(since)) throw error;
+        if (!(isLostRead || isBehind) || this.#hasTimedOut(since)) throw error;
       }
     }
   }
@@ -180,7 +185,7 @@ export class BucketRoutes {
    * Runs writes on several parts and returns their results. If one fails, the others may still have
    * been applied.
    */
-  async together<T>({ context }: Target, writes: () => Promise<T>[]): Promise<T[]> {
+  async together<T>({ context }: BucketTarget, writes: () => Promise<T>[]): Promise<T[]> {
     if (context.transaction !== undefined) return this.orEnd(context, () => allEnded(writes()));
     return allApplied(writes()).catch((error: unknown) => {
       throw isCronosError(error, "UNAVAILABLE") ? lostResponseError() : error;
@@ -202,11 +207,11 @@ export class BucketRoutes {
     }
   }
 
-  async #inTransaction<Name extends CallName>(
+  async #inTransaction<Name extends DocumentCallName>(
     context: CallContext,
     shard: number,
     call: AddressedCall<Name>,
-  ): Promise<ResultOf<Name>> {
+  ): Promise<DocumentResultOf<Name>> {
     const { branches, parts } = this.host;
     const own = must(context.transaction);
     const address = branches.addressOf(context);
@@ -225,7 +230,9 @@ export class BucketRoutes {
       // Abort explicitly: the coordinator may still reach the shard, and would commit the
       // transaction without this call.
       const isDown = this.host.links.to(shard) === undefined;
-      const error = isDown ? voided(`shard ${shard} was not running`) : notDone(thrown);
+      const error = isDown
+        ? abortedError(`shard ${shard} was not running`)
+        : unknownToAborted(thrown);
       if (isCronosError(error, "CONFLICT")) own.end(error);
       throw error;
     }
@@ -234,22 +241,22 @@ export class BucketRoutes {
   async #repeat<T>(context: CallContext, attempt: () => MaybePromise<T>): Promise<T> {
     const { clock } = this.host;
     for (const since = clock.monotonic(); ;) {
-      await sleep(clock, AGAIN_MS);
+      await sleep(clock, RETRY_MS);
       if (context.isAbandoned) throw connectionClosed();
       try {
         return await attempt();
       } catch (error) {
-        if (!isBucketAway(error) || this.#isLate(since)) throw error;
+        if (!isBucketAway(error) || this.#hasTimedOut(since)) throw error;
       }
     }
   }
 
   async #conflict(context: CallContext, name: string): Promise<never> {
-    const error = voided(bucketMoved);
-    const outside = contextIn(this.host, context.namespaceName);
+    const error = abortedError(reasonBucketMoved);
+    const outside = openNamespaceContext(this.host, context.namespaceName);
     context.transaction?.end(error);
-    for (let ms = 0; ms < CONFLICT_MS_MAX; ms += AGAIN_MS) {
-      await sleep(this.host.clock, AGAIN_MS);
+    for (let ms = 0; ms < CONFLICT_MS_MAX; ms += RETRY_MS) {
+      await sleep(this.host.clock, RETRY_MS);
       if (this.host.links.isClosed || !isHeld(currentBucket(this.host, outside, name) ?? {})) break;
     }
     throw error;
@@ -261,7 +268,7 @@ export class BucketRoutes {
     return now?.id === id && String(now.placement?.shards) === String(placement?.shards);
   }
 
-  #isLate(since: number): boolean {
+  #hasTimedOut(since: number): boolean {
     return this.host.links.isClosed || this.host.clock.monotonic() - since > RESTART_MS_MAX;
   }
 }

@@ -31,7 +31,7 @@ import type { DocumentsHost } from "./documents-host.ts";
  * meanwhile.
  */
 const COPY_MS_MAX = 10_000;
-const AGAIN_MS = 5;
+const POLL_MS = 5;
 
 type Rows = Map<Key, Uint8Array | undefined>;
 
@@ -71,7 +71,7 @@ export class CatalogCopy {
     this.#host = host;
     const { links, shard } = host;
     this.#service = links.offer<Calls>("buckets", {
-      update: (_from, update) => this.#take(update),
+      update: (_from, update) => this.#receive(update),
       resend: (from) => this.#sendAll(from),
     });
     shard.attach({ rebuild: () => void (this.#hasRemoteBuckets = undefined) });
@@ -101,20 +101,21 @@ export class CatalogCopy {
   /** Waits until `isCurrent` is true. Rejects with UNAVAILABLE on timeout. */
   async whenCurrent(): Promise<void> {
     const { clock, links } = this.#host;
-    for (let ms = 0; !this.isCurrent; ms += AGAIN_MS) {
+    for (let ms = 0; !this.isCurrent; ms += POLL_MS) {
       if (ms >= RESTART_MS_MAX || links.isClosed) throw shardDownError(META_SHARD);
-      await sleep(clock, AGAIN_MS);
+      await sleep(clock, POLL_MS);
     }
   }
 
   /** Whether some bucket has documents outside of the meta shard, or is about to. */
   get hasRemoteBuckets(): boolean {
-    return this.#isStoring || (this.#hasRemoteBuckets ??= this.#findsAway());
+    return this.#isStoring || (this.#hasRemoteBuckets ??= this.#scanForRemote());
   }
 
-  #findsAway(): boolean {
+  #scanForRemote(): boolean {
     const { parts, shard } = this.#host;
-    for (const bucket of parts.buckets.catalog.list(shard.tip)) if (isAway(bucket)) return true;
+    for (const bucket of parts.buckets.catalog.list(shard.tip))
+      if (isRemoteBucket(bucket)) return true;
     return false;
   }
 
@@ -167,7 +168,7 @@ export class CatalogCopy {
     await Promise.allSettled(calls);
   }
 
-  #take({ rows, scopes, isAll }: Update): void {
+  #receive({ rows, scopes, isAll }: Update): void {
     const { shard } = this.#host;
     if (isAll) {
       this.#rows.clear();
@@ -204,7 +205,7 @@ export class CatalogCopy {
     const byId = new Map(before.map((bucket) => [bucket.id, bucket]));
     for (const bucket of after) {
       const own = placementOf(bucket).shards.includes(links.own) ? byId.get(bucket.id) : undefined;
-      catalog.save(tx, own === undefined ? bucket : withOwnState(bucket, own));
+      catalog.save(tx, own === undefined ? bucket : withLocalState(bucket, own));
       for (const { id, state } of bucket.indexes) if (state === "failed") dropEntries(tx, id);
     }
     dropUnused(tx, before, after);
@@ -224,7 +225,7 @@ export class CatalogCopy {
   }
 }
 
-export function isAway(bucket: Bucket): boolean {
+export function isRemoteBucket(bucket: Bucket): boolean {
   return !isOnlyOn(bucket, META_SHARD) || bucket.placement?.move !== undefined;
 }
 
@@ -236,7 +237,7 @@ function isPlaced(row: Uint8Array | undefined): boolean {
  * Merges a received definition with the state that each shard keeps for itself: the progress of
  * index builds, and which indexed fields contain arrays.
  */
-function withOwnState(bucket: Bucket, own: Bucket): Bucket {
+function withLocalState(bucket: Bucket, own: Bucket): Bucket {
   const indexes = bucket.indexes.map((index) => {
     const known = own.indexes.find(({ id }) => id === index.id);
     if (known === undefined || index.state === "failed") return index;

@@ -14,20 +14,20 @@ import { HeldRows } from "../transactions/held-rows.ts";
 import { BucketRoutes } from "./bucket-routes.ts";
 import { BucketTraffic } from "./bucket-traffic.ts";
 import { isWriteCall } from "./documents-host.ts";
-import type { PartCall } from "./part-call.ts";
-import type { PartsHost } from "./part-server.ts";
-import { routedCalls } from "./routed-calls.ts";
+import type { BucketPartCall } from "./part-call.ts";
+import type { BucketPartsHost } from "./part-server.ts";
+import { routedDocumentCalls } from "./routed-calls.ts";
 import { WriteBatches } from "./write-batches.ts";
 
 /** Returns whether a call only reads documents, and so is allowed on the links between replicas. */
-export function isReadOfDocuments(name: string, args: readonly unknown[]): boolean {
+export function isDocumentRead(name: string, args: readonly unknown[]): boolean {
   if (name !== "documents.run") return name.startsWith("documents.");
-  const call = args[1] as PartCall;
+  const call = args[1] as BucketPartCall;
   return !isWriteCall(call.name) && call.mode === undefined;
 }
 
-export class CopiedDocuments {
-  readonly #host: PartsHost;
+export class ReplicaDocuments {
+  readonly #host: BucketPartsHost;
 
   constructor(engine: Engine, links: Links) {
     const { documents, shardParts } = engine;
@@ -45,11 +45,11 @@ export class CopiedDocuments {
     const own = { ...shardParts, ...documents.shardParts, ...idle, documents, links, catalog };
     // The fields that the cast leaves out are needed only by transactions, which stale reads do not
     // use.
-    const host = own as unknown as PartsHost;
+    const host = own as unknown as BucketPartsHost;
     this.#host = { ...host, batches: new WriteBatches(host) };
     const routes = new BucketRoutes(this.#host);
     if (links.own === META_SHARD && engine.follows)
-      documents.readThrough(routedCalls(routes, refuse));
+      documents.readThrough(routedDocumentCalls(routes, refuse));
   }
 
   /**

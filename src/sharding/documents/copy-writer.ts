@@ -22,7 +22,7 @@ const WAITING_BYTES_MAX = 64 * 1024 * 1024;
 /** A document received from a source. `document` is undefined if the source has deleted it. */
 export type CopiedDocument = readonly [idKey: Key, document: Buffer | undefined];
 
-export class CopyWriter {
+export class BucketCopyWriter {
   /** The definition of the new copy, which records the indexed fields that contain arrays. */
   copy: Bucket;
   readonly #namespace: string;
@@ -34,7 +34,7 @@ export class CopyWriter {
   #waitingBytes = 0;
 
   constructor(namespace: string, moving: Bucket) {
-    this.copy = withoutRules(must(movedBucket(moving)));
+    this.copy = withoutUniqueness(must(movedBucket(moving)));
     this.#namespace = namespace;
     this.#sources = placementOf(moving);
   }
@@ -102,7 +102,7 @@ export class CopyWriter {
  * Disables the bucket's unique constraints. Documents arrive in any order, so two can briefly have
  * the same unique key.
  */
-function withoutRules(bucket: Bucket): Bucket {
+function withoutUniqueness(bucket: Bucket): Bucket {
   const relaxed = { isUnique: false, preparesUnique: false };
   return { ...bucket, indexes: bucket.indexes.map((index) => ({ ...index, ...relaxed })) };
 }

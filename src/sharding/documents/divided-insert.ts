@@ -30,9 +30,9 @@ import {
   shardOfSlot,
 } from "../../models/documents/placement.ts";
 import type { Layout } from "../../models/documents/placement.ts";
-import type { BucketRoutes, Target } from "./bucket-routes.ts";
+import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
 import { sumOf } from "./divided-reads.ts";
-import { transact } from "./document-transactions.ts";
+import { transactWithRetries } from "./document-transactions.ts";
 
 /**
  * The maximum number of documents in one transaction of an ordered insert. Up to about this size, a
@@ -46,7 +46,7 @@ type Groups = ReadonlyMap<number, readonly number[]>;
 type Outcome = readonly [positions: readonly number[], result: InsertResult];
 
 /** Rolls back a transaction in which a document has failed. */
-class Stopped extends Error {
+class InsertStopped extends Error {
   readonly at: FailedStatement;
 
   constructor(at: FailedStatement) {
@@ -57,7 +57,7 @@ class Stopped extends Error {
 
 export function insertDivided(
   routes: BucketRoutes,
-  target: Target,
+  target: BucketTarget,
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
   const { once, documents } = request;
@@ -65,7 +65,7 @@ export function insertDivided(
   // A retry must choose the same shard.
   const any = once ? crc16(keyToBytes(once.session)) + Number(once.number % 64n) : undefined;
   const free = shardOfSlot(layout, any ?? routes.host.parts.random.below(SLOTS));
-  const owners = documents.map((document) => ownerOfNew(layout, document) ?? free);
+  const owners = documents.map((document) => shardOfNewDocument(layout, document) ?? free);
   const [first = free] = owners;
   if (owners.every((owner) => owner === first)) {
     return routes.on(target, first, { name: "insert", request });
@@ -100,7 +100,7 @@ function repeatedIds(documents: readonly Buffer[]): Map<number, number> {
  * Returns the shard for a new document. Returns undefined if any shard can handle it, because the
  * shard key is invalid or includes an _id that the shard will generate.
  */
-export function ownerOfNew(layout: Layout, document: Buffer): number | undefined {
+export function shardOfNewDocument(layout: Layout, document: Buffer): number | undefined {
   if (layout.key?.has("_id") && findElement(document, 0, idName) === undefined) return undefined;
   try {
     return shardOfDocument(layout, document);
@@ -112,13 +112,13 @@ export function ownerOfNew(layout: Layout, document: Buffer): number | undefined
 
 class DividedInsert {
   readonly #routes: BucketRoutes;
-  readonly #target: Target;
+  readonly #target: BucketTarget;
   readonly #request: InsertRequest;
   readonly #owners: readonly number[];
 
   constructor(
     routes: BucketRoutes,
-    target: Target,
+    target: BucketTarget,
     { request, owners }: { readonly request: InsertRequest; readonly owners: readonly number[] },
   ) {
     this.#routes = routes;
@@ -133,16 +133,16 @@ class DividedInsert {
     if (isOrdered && !isAtomic) return this.#inOrder();
     if (!isAtomic && repeats.size > 0) {
       const outcomes = await this.#routes.together(target, () => [this.#inRounds(repeats)]);
-      return joined(outcomes.flat());
+      return mergeResults(outcomes.flat());
     }
     const groups = this.#groups(0, this.#owners.length);
     if (isAtomic && target.context.transaction === undefined) {
-      return joined(await this.#transact(groups));
+      return mergeResults(await this.#transact(groups));
     }
     // A client's transaction continues after a duplicate key error, so a trial run finds duplicates
     // before anything is written.
     if (isAtomic) await allEnded(this.#send(target, groups, "trial"));
-    return joined(await this.#routes.together(target, () => this.#send(target, groups)));
+    return mergeResults(await this.#routes.together(target, () => this.#send(target, groups)));
   }
 
   /**
@@ -177,16 +177,16 @@ class DividedInsert {
         const isOne = groups.size === 1;
         const step = isOne ? allEnded(this.#send(this.#target, groups)) : this.#transact(groups);
         outcomes.push(...(await step));
-        if (outcomes.at(-1)?.[1].failed.length) return joined(outcomes);
+        if (outcomes.at(-1)?.[1].failed.length) return mergeResults(outcomes);
         start = end;
       } catch (error) {
-        if (error instanceof Stopped) {
+        if (error instanceof InsertStopped) {
           limit = error.at.index;
           failed = [error.at];
         } else throw start > 0 ? this.#afterSteps(error) : error;
       }
     }
-    return { ...joined(outcomes), failed };
+    return { ...mergeResults(outcomes), failed };
   }
 
   #afterSteps(error: unknown): unknown {
@@ -215,10 +215,10 @@ class DividedInsert {
   }
 
   #transact(groups: Groups): Promise<Outcome[]> {
-    return transact(this.#routes.host, this.#target.context, async (context) => {
+    return transactWithRetries(this.#routes.host, this.#target.context, async (context) => {
       const outcomes = await allEnded(this.#send({ ...this.#target, context }, groups));
-      const [failed] = joined(outcomes).failed;
-      if (failed !== undefined) throw new Stopped(failed);
+      const [failed] = mergeResults(outcomes).failed;
+      if (failed !== undefined) throw new InsertStopped(failed);
       return outcomes;
     });
   }
@@ -229,7 +229,7 @@ class DividedInsert {
     return groups;
   }
 
-  #send(target: Target, groups: Groups, mode?: "trial"): Promise<Outcome>[] {
+  #send(target: BucketTarget, groups: Groups, mode?: "trial"): Promise<Outcome>[] {
     return Array.from(groups, async ([shard, positions]): Promise<Outcome> => {
       const documents = positions.map((at) => this.#request.documents[at] as Buffer);
       const request = { ...this.#request, documents, positions };
@@ -239,7 +239,7 @@ class DividedInsert {
 }
 
 /** Merges the results of the shards, in the order of the request. */
-function joined(outcomes: readonly Outcome[]): InsertResult {
+function mergeResults(outcomes: readonly Outcome[]): InsertResult {
   const ids: (BsonValue | undefined)[] = [];
   const failed: FailedStatement[] = [];
   const repeated: number[] = [];

@@ -33,11 +33,11 @@ import type { SplitFind } from "../../mql/divided/split-find.ts";
 import { splitPipeline } from "../../mql/divided/split-pipeline.ts";
 import { parseFilter } from "../../mql/filter/parse-filter.ts";
 import type { Steps } from "../../mql/steps.ts";
-import type { BucketRoutes, Target } from "./bucket-routes.ts";
-import type { CallName, RequestOf } from "./documents-host.ts";
-import type { PartCall } from "./part-call.ts";
+import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
+import type { DocumentCallName, DocumentRequestOf } from "./documents-host.ts";
+import type { BucketPartCall } from "./part-call.ts";
 import { ShardInputs } from "./shard-inputs.ts";
-import { needsSnapshots, readEach, readParts } from "./snapshot-reads.ts";
+import { needsSnapshots, readPartsIndependently, readPartsConsistently } from "./snapshot-reads.ts";
 
 type Merging = FindRequest & Pick<SplitFind, "merge">;
 
@@ -54,7 +54,10 @@ export class DividedReads {
    * Returns the shards that can have matching documents. There is always at least one, so that the
    * request is validated.
    */
-  shardsOf({ bucket }: Target, request: FindRequest & Partial<ScanRequest>): readonly number[] {
+  shardsOf(
+    { bucket }: BucketTarget,
+    request: FindRequest & Partial<ScanRequest>,
+  ): readonly number[] {
     const layout = placementOf(bucket);
     const { filter } = request;
     if (layout.shards.length === 1) return layout.shards;
@@ -68,19 +71,23 @@ export class DividedReads {
   }
 
   /** Whether the filter allows only one _id. */
-  isById({ bucket }: Target, request: FindRequest & Partial<ScanRequest>): boolean {
+  isById({ bucket }: BucketTarget, request: FindRequest & Partial<ScanRequest>): boolean {
     const spec = request.collation ?? bucket.settings.collation;
     const node = request.node ?? (request.filter && parseFilter(request.filter));
     return node !== undefined && byId.valuesOf(node, spec && collationOf(spec))?.length === 1;
   }
 
   /** Sends a call to each shard of shardsOf(). */
-  scatter<Name extends CallName>(target: Target, name: Name, request: RequestOf<Name>) {
+  scatter<Name extends DocumentCallName>(
+    target: BucketTarget,
+    name: Name,
+    request: DocumentRequestOf<Name>,
+  ) {
     const shards = this.shardsOf(target, request);
     return shards.map((shard) => this.#routes.send(target, shard, { name, request }));
   }
 
-  find(target: Target, request: FindRequest): MaybePromise<DocumentCursor> {
+  find(target: BucketTarget, request: FindRequest): MaybePromise<DocumentCursor> {
     const [first, other] = this.shardsOf(target, request);
     if (other === undefined) return this.#routes.on(target, must(first), { name: "find", request });
     const environment = queryContext(this.#routes.host.parts, target.bucket, request);
@@ -89,18 +96,18 @@ export class DividedReads {
     return this.#open(target, call, { ...request, merge });
   }
 
-  scan(target: Target, request: ScanRequest): Promise<DocumentCursor> {
+  scan(target: BucketTarget, request: ScanRequest): Promise<DocumentCursor> {
     const merge: SplitFind["merge"] = (parts) => mergeParts(parts, {});
     return this.#open(target, { name: "scan", request }, { ...request, merge });
   }
 
-  async count(target: Target, { skip = 0, limit, ...rest }: FindRequest): Promise<number> {
+  async count(target: BucketTarget, { skip = 0, limit, ...rest }: FindRequest): Promise<number> {
     const counts = this.#read(target, "count", { ...rest, limit: limit && limit + skip });
     const count = sumOf(await counts, (each) => each);
     return Math.min(Math.max(0, count - skip), limit || Infinity);
   }
 
-  async distinct(target: Target, request: DistinctRequest): Promise<BsonArray> {
+  async distinct(target: BucketTarget, request: DistinctRequest): Promise<BsonArray> {
     const { parts } = this.#routes.host;
     const { context, bucket } = target;
     const lists = await this.#read(target, "distinct", request);
@@ -112,7 +119,10 @@ export class DividedReads {
     return distinctIn(reading, open, { path: "values", collation });
   }
 
-  async searchVectors(target: Target, request: VectorRequest): Promise<readonly VectorMatch[]> {
+  async searchVectors(
+    target: BucketTarget,
+    request: VectorRequest,
+  ): Promise<readonly VectorMatch[]> {
     const all = await this.#read(target, "searchVectors", request);
     return all
       .flat()
@@ -120,19 +130,19 @@ export class DividedReads {
       .slice(0, request.count);
   }
 
-  async stats(target: Target, request: BucketRequest): Promise<BucketStats> {
-    return (await this.#read(target, "stats", request)).reduce(added);
+  async stats(target: BucketTarget, request: BucketRequest): Promise<BucketStats> {
+    return (await this.#read(target, "stats", request)).reduce(sumStatistics);
   }
 
-  async check(target: Target, request: BucketRequest): Promise<BucketCheck> {
-    return (await this.#read(target, "check", request)).reduce(added);
+  async check(target: BucketTarget, request: BucketRequest): Promise<BucketCheck> {
+    return (await this.#read(target, "check", request)).reduce(sumStatistics);
   }
 
   /**
    * Explains a query. As in MongoDB, the result lists the shards that the query runs on, each with
    * its own plan.
    */
-  async explain(target: Target, request: ExplainRequest): Promise<Explanation> {
+  async explain(target: BucketTarget, request: ExplainRequest): Promise<Explanation> {
     const environment = queryContext(this.#routes.host.parts, target.bucket, request);
     const split = "pipeline" in request ? splitPipeline(request.pipeline, environment) : undefined;
     const numbers = this.shardsOf(target, { ...request, ...(split && { node: split.filter }) });
@@ -143,30 +153,38 @@ export class DividedReads {
     });
     const stage = all.length === 1 ? "SINGLE_SHARD" : "SHARD_MERGE";
     const plan = documentOf({ stage, inputStage: all[0]?.winningPlan, shards });
-    return { ...all.reduce(added), winningPlan: plan, rejectedPlans: [] };
+    return { ...all.reduce(sumStatistics), winningPlan: plan, rejectedPlans: [] };
   }
 
-  #read<Name extends CallName>(target: Target, name: Name, request: RequestOf<Name>) {
+  #read<Name extends DocumentCallName>(
+    target: BucketTarget,
+    name: Name,
+    request: DocumentRequestOf<Name>,
+  ) {
     const shards = this.shardsOf(target, request);
-    return readParts(this.#routes, target, { shards, call: { name, request } });
+    return readPartsConsistently(this.#routes, target, { shards, call: { name, request } });
   }
 
-  async #open(target: Target, call: PartCall<"find" | "scan">, merging: Merging) {
+  async #open(target: BucketTarget, call: BucketPartCall<"find" | "scan">, merging: Merging) {
     const routes = this.#routes;
     const read = { shards: this.shardsOf(target, call.request), call };
     if (needsSnapshots(routes, target) && !merging.skip && this.isById(target, call.request)) {
       // A concurrent shard key change can make the document appear twice or not at all. Exactly one
       // result is correct without snapshots.
-      const cursor = await this.#merged(target, await readEach(routes, target, read), merging);
+      const cursor = await this.#merged(
+        target,
+        await readPartsIndependently(routes, target, read),
+        merging,
+      );
       const found = await cursor.next(2, Number.POSITIVE_INFINITY);
       cursor.close();
       if (found.length === 1) return new ListedCursor(found);
     }
-    return this.#merged(target, await readParts(routes, target, read), merging);
+    return this.#merged(target, await readPartsConsistently(routes, target, read), merging);
   }
 
   async #merged(
-    { context }: Target,
+    { context }: BucketTarget,
     cursors: readonly DocumentCursor[],
     { merge, limit, maxTimeMs }: Merging,
   ): Promise<DocumentCursor> {
@@ -185,9 +203,12 @@ export function sumOf<T>(items: readonly T[], numberOf: (item: T) => number): nu
  * Merges the statistics of two parts. Numbers are summed at any depth, and other values are taken
  * from `a`.
  */
-export function added<T>(a: T, b: T): T {
+export function sumStatistics<T>(a: T, b: T): T {
   if (typeof a === "number" && typeof b === "number") return (a + b) as T;
   if (typeof a !== "object" || a === null || !b) return a;
-  const fields = Object.entries(a).map(([name, own]) => [name, added(own, b[name as keyof T])]);
+  const fields = Object.entries(a).map(([name, own]) => [
+    name,
+    sumStatistics(own, b[name as keyof T]),
+  ]);
   return (Array.isArray(a) ? fields.map(([, sum]) => sum) : Object.fromEntries(fields)) as T;
 }

@@ -19,14 +19,14 @@ import type {
 import { withIds } from "../../engine/documents/update-documents.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf, shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
-import type { BucketRoutes, Target } from "./bucket-routes.ts";
+import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
 import { sumOf } from "./divided-reads.ts";
 import type { DividedReads } from "./divided-reads.ts";
-import { transact } from "./document-transactions.ts";
-import type { ResultOf } from "./documents-host.ts";
-import type { Left } from "./key-change.ts";
-import { ListedWrite } from "./listed-writes.ts";
-import type { PartCall } from "./part-call.ts";
+import { transactWithRetries } from "./document-transactions.ts";
+import type { DocumentResultOf } from "./documents-host.ts";
+import type { KeyChangeResult } from "./key-change.ts";
+import { IdListWrite } from "./listed-writes.ts";
+import type { BucketPartCall } from "./part-call.ts";
 import { needsSnapshots } from "./snapshot-reads.ts";
 
 /**
@@ -37,20 +37,20 @@ const TRIES_MAX = 1_000;
 
 type ManyName = "update" | "delete";
 type SingleName = ManyName | "findAndModify";
-type Single = Omit<ModifyRequest, "isMulti">;
+type SingleWriteRequest = Omit<ModifyRequest, "isMulti">;
 
 export class DividedWrites {
   readonly #routes: BucketRoutes;
   readonly #reads: DividedReads;
   /** The tail of the queue of sorted writes that are waiting to retry, by bucket id. */
-  readonly #lastTurns = new Map<number, Promise<unknown>>();
+  readonly #queueTails = new Map<number, Promise<unknown>>();
 
   constructor(routes: BucketRoutes, reads: DividedReads) {
     this.#routes = routes;
     this.#reads = reads;
   }
 
-  async update(target: Target, request: UpdateRequest): Promise<UpdateResult> {
+  async update(target: BucketTarget, request: UpdateRequest): Promise<UpdateResult> {
     const call = { name: "update", request } as const;
     const shards = this.#shardsOf(target, request);
     if (!request.isMulti || shards.length === 1) return this.one(target, call, shards);
@@ -64,7 +64,7 @@ export class DividedWrites {
     return { matched, modified: changedIds.length, changedIds, upsertedId: undefined };
   }
 
-  async delete(target: Target, request: DeleteRequest): Promise<DeleteResult> {
+  async delete(target: BucketTarget, request: DeleteRequest): Promise<DeleteResult> {
     const call = { name: "delete", request } as const;
     const shards = this.#shardsOf(target, request);
     if (!request.isMulti || shards.length === 1) return this.one(target, call, shards);
@@ -77,32 +77,32 @@ export class DividedWrites {
    * and then writes on the shard of that match.
    */
   async one<Name extends SingleName>(
-    target: Target,
-    call: PartCall<Name>,
+    target: BucketTarget,
+    call: BucketPartCall<Name>,
     shards = this.#shardsOf(target, call.request),
-  ): Promise<ResultOf<Name>> {
+  ): Promise<DocumentResultOf<Name>> {
     if (shards.length === 1) return this.#upsert(target, shards, call);
     return target.context.interruptions.during((checkInterrupt) => {
-      return this.#first(target, call, { shards, checkInterrupt });
+      return this.#writeFirstMatch(target, call, { shards, checkInterrupt });
     });
   }
 
-  async #first<Name extends SingleName>(
-    target: Target,
-    call: PartCall<Name>,
+  async #writeFirstMatch<Name extends SingleName>(
+    target: BucketTarget,
+    call: BucketPartCall<Name>,
     { shards, checkInterrupt }: { shards: readonly number[]; checkInterrupt: () => void },
-  ): Promise<ResultOf<Name>> {
+  ): Promise<DocumentResultOf<Name>> {
     const routes: BucketRoutes = this.#routes;
-    const request: Single = call.request;
+    const request: SingleWriteRequest = call.request;
     const { bucket, sort, collation, hint, maxTimeMs } = request;
     const options = { bucket, sort, collation, hint, maxTimeMs, let: request.let, limit: 1 };
     const isSorted = sort !== undefined && sort.size > 0;
-    const attempt = async (tries: number): Promise<ResultOf<Name>> => {
-      const cursor = this.#reads.find(target, { ...options, ...selected(request) });
+    const attempt = async (tries: number): Promise<DocumentResultOf<Name>> => {
+      const cursor = this.#reads.find(target, { ...options, ...effectiveFilter(request) });
       const found = await firstDocument(cursor);
       // Receipts are checked after the search, because an earlier attempt may still be moving the
       // document.
-      const done = await this.#doneOn(target, shards, call);
+      const done = await this.#shardWithReceipt(target, shards, call);
       if (done !== undefined) return routes.send(target, done, call);
       checkInterrupt();
       if (found === undefined && this.#upsertNeedsTransaction(target, request)) {
@@ -116,28 +116,32 @@ export class DividedWrites {
       const narrowed = { ...call, request: { ...call.request, ...only } };
       const result = await this.#send(target, owner, withoutUpsert(narrowed));
       if (hasMatched(result)) return result;
-      if (isSorted && tries === 1) return this.#inTurn(target, () => attempt(2));
+      if (isSorted && tries === 1) return this.#enqueue(target, () => attempt(2));
       if (tries < TRIES_MAX) return attempt(tries + 1);
       throw keptChanging(bucket);
     };
-    const isContended = isSorted && this.#lastTurns.has(target.bucket.id);
-    return isContended ? this.#inTurn(target, () => attempt(2)) : attempt(1);
+    const isContended = isSorted && this.#queueTails.has(target.bucket.id);
+    return isContended ? this.#enqueue(target, () => attempt(2)) : attempt(1);
   }
 
   /**
    * Runs the bucket's contended sorted writes one at a time. Concurrently, they would all compete
    * for the first document, which takes quadratic work.
    */
-  #inTurn<T>({ bucket: { id }, context }: Target, write: () => Promise<T>): Promise<T> {
+  #enqueue<T>({ bucket: { id }, context }: BucketTarget, write: () => Promise<T>): Promise<T> {
     // A transaction skips the queue, because a queued write may be waiting for its locks.
     if (context.transaction !== undefined) return write();
-    const turn = this.#lastTurns.get(id)?.then(write, write) ?? write();
-    this.#lastTurns.set(id, turn);
-    return turn.finally(() => this.#lastTurns.get(id) === turn && this.#lastTurns.delete(id));
+    const turn = this.#queueTails.get(id)?.then(write, write) ?? write();
+    this.#queueTails.set(id, turn);
+    return turn.finally(() => this.#queueTails.get(id) === turn && this.#queueTails.delete(id));
   }
 
   /** Returns the shard on which an earlier attempt of a retryable write was done, if any. */
-  async #doneOn(target: Target, shards: readonly number[], call: PartCall<SingleName>) {
+  async #shardWithReceipt(
+    target: BucketTarget,
+    shards: readonly number[],
+    call: BucketPartCall<SingleName>,
+  ) {
     if (call.request.once?.mayBeDone !== true) return undefined;
     const ask = (shard: number) => this.#routes.send(target, shard, { ...call, mode: "receipt" });
     return shards[(await allEnded(shards.map(ask))).findIndex(({ isRepeated }) => isRepeated)];
@@ -148,13 +152,15 @@ export class DividedWrites {
    * upserts could insert documents with different shard keys. If their filter has the _id, the
    * uniqueness check catches that; otherwise only a transaction does.
    */
-  #upsertNeedsTransaction(target: Target, request: Single): boolean {
+  #upsertNeedsTransaction(target: BucketTarget, request: SingleWriteRequest): boolean {
     if (request.isUpsert !== true || !needsSnapshots(this.#routes, target)) return false;
     return !this.#reads.isById(target, request);
   }
 
-  #transact<T>(target: Target, write: (inside: Target) => Promise<T>): Promise<T> {
-    return transact(this.#routes.host, target.context, (context) => write({ ...target, context }));
+  #transact<T>(target: BucketTarget, write: (inside: BucketTarget) => Promise<T>): Promise<T> {
+    return transactWithRetries(this.#routes.host, target.context, (context) =>
+      write({ ...target, context }),
+    );
   }
 
   /**
@@ -162,12 +168,12 @@ export class DividedWrites {
    * start on the same shard, so that they cannot both insert.
    */
   async #upsert<Name extends SingleName>(
-    target: Target,
+    target: BucketTarget,
     shards: readonly number[],
-    call: PartCall<Name>,
-  ): Promise<ResultOf<Name>> {
+    call: BucketPartCall<Name>,
+  ): Promise<DocumentResultOf<Name>> {
     const hash = shards.length === 1 ? 0 : crc16(encodeDocument(call.request.filter));
-    const { isUpsert = false, bucket }: Single = call.request;
+    const { isUpsert = false, bucket }: SingleWriteRequest = call.request;
     let shard = shardOfSlot({ shards }, hash);
     for (let tries = 0; tries < TRIES_MAX; tries++) {
       try {
@@ -190,7 +196,11 @@ export class DividedWrites {
    * Sends a write to a shard. If it would change a single document's shard key, it is repeated in a
    * transaction that moves the document.
    */
-  async #send<Name extends SingleName>(target: Target, shard: number, call: PartCall<Name>) {
+  async #send<Name extends SingleName>(
+    target: BucketTarget,
+    shard: number,
+    call: BucketPartCall<Name>,
+  ) {
     const routes = this.#routes;
     const { context, bucket } = target;
     try {
@@ -199,11 +209,14 @@ export class DividedWrites {
       const isMulti = "isMulti" in call.request && call.request.isMulti;
       if (isMulti || !isCronosError(error) || error.details["changesKey"] !== true) throw error;
     }
-    const move = async (own: CallContext, keepsSnapshot = true): Promise<ResultOf<Name>> => {
+    const move = async (
+      own: CallContext,
+      keepsSnapshot = true,
+    ): Promise<DocumentResultOf<Name>> => {
       const inside = { ...target, context: own };
       const leaving = { ...call, mode: "leave", locksNewest: !keepsSnapshot } as const;
       const left: unknown = await routes.send(inside, shard, leaving);
-      const { result, document } = left as Left<ResultOf<Name>>;
+      const { result, document } = left as KeyChangeResult<DocumentResultOf<Name>>;
       if (document === undefined) return result;
       const request = { bucket: bucket.name, documents: [document] };
       const owner = shardOfDocument(placementOf(bucket), document);
@@ -211,24 +224,28 @@ export class DividedWrites {
       await routes.send(inside, owner, { name: "insert", request, mode: "arrive", staysOnShard });
       return result;
     };
-    if (context.transaction === undefined) return transact(routes.host, context, move);
+    if (context.transaction === undefined) return transactWithRetries(routes.host, context, move);
     return routes.orEnd(context, () => move(context));
   }
 
-  #onAll<Name extends ManyName>(target: Target, shards: readonly number[], call: PartCall<Name>) {
+  #onAll<Name extends ManyName>(
+    target: BucketTarget,
+    shards: readonly number[],
+    call: BucketPartCall<Name>,
+  ) {
     const routes = this.#routes;
     if (needsSnapshots(routes, target)) {
-      return new ListedWrite(routes, target, { shards, call }).run();
+      return new IdListWrite(routes, target, { shards, call }).run();
     }
     return routes.together(target, () => shards.map((shard) => routes.send(target, shard, call)));
   }
 
-  #shardsOf(target: Target, request: Single): readonly number[] {
-    return this.#reads.shardsOf(target, { ...request, ...selected(request) });
+  #shardsOf(target: BucketTarget, request: SingleWriteRequest): readonly number[] {
+    return this.#reads.shardsOf(target, { ...request, ...effectiveFilter(request) });
   }
 }
 
-function selected({ filter, ids }: Single): { readonly filter: BsonDocument } {
+function effectiveFilter({ filter, ids }: SingleWriteRequest): { readonly filter: BsonDocument } {
   return { filter: ids === undefined ? filter : withIds(filter, ids) };
 }
 
@@ -236,7 +253,7 @@ function selected({ filter, ids }: Single): { readonly filter: BsonDocument } {
  * Returns the filter with an added condition: the sort fields still have the values that they have
  * in `document`.
  */
-function stillSorted({ filter, sort }: Single, document: Buffer): BsonDocument {
+function stillSorted({ filter, sort }: SingleWriteRequest, document: Buffer): BsonDocument {
   const paths = [...(sort?.keys() ?? [])].filter((path) => !path.startsWith("$"));
   const fields = paths.flatMap((path) => path.split(".", 1));
   const $literal = fields.map((field) => readField(document, field) ?? null);
@@ -244,7 +261,7 @@ function stillSorted({ filter, sort }: Single, document: Buffer): BsonDocument {
   return documentOf({ $and: [filter, documentOf({ $expr })] });
 }
 
-function withoutUpsert<Name extends SingleName>(call: PartCall<Name>): PartCall<Name> {
+function withoutUpsert<Name extends SingleName>(call: BucketPartCall<Name>): BucketPartCall<Name> {
   return { ...call, request: { ...call.request, isUpsert: false } };
 }
 
@@ -253,6 +270,6 @@ function keptChanging(bucket: string): CronosError {
   return new CronosError("CONFLICT", `${text}: add the shard key to the filter`);
 }
 
-function hasMatched(result: ResultOf<SingleName>): boolean {
+function hasMatched(result: DocumentResultOf<SingleName>): boolean {
   return ("matched" in result ? result.matched : result.deletedIds.length) > 0;
 }

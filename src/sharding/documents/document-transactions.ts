@@ -8,7 +8,7 @@ import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
-import { notRun, processGone, voided } from "../links/own-shard.ts";
+import { abortToNotRun, reasonProcessDown, abortedError } from "../links/own-shard.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
@@ -37,7 +37,7 @@ export function coordinatedTransaction(host: DocumentsHost, session: Session): T
         await coordinator.begin(isExclusive, true);
         // Without a consistent snapshot of all shards, snapshot isolation could read half of
         // another transaction unnoticed.
-        if (isExclusive !== true && !coordinator.isAligned) throw voided(processGone);
+        if (isExclusive !== true && !coordinator.isAligned) throw abortedError(reasonProcessDown);
         coordinator.use(META_SHARD, false);
       } catch (error) {
         coordinator.close();
@@ -77,7 +77,7 @@ function keepForRetry({ clock }: DocumentsHost, session: Session, coordinator: C
 }
 
 /** Runs `work` in a new transaction, and retries it after conflicts. */
-export async function transact<T>(
+export async function transactWithRetries<T>(
   host: DocumentsHost,
   outer: CallContext,
   work: (context: CallContext, isAligned: boolean) => MaybePromise<T>,
@@ -100,7 +100,7 @@ export async function transact<T>(
         aligns ||= isDoubtful;
         coordinator.rollback();
         const mayPass = isDoubtful || isCronosError(error, "CONFLICT");
-        if (!mayPass || tries === TRIES_MAX) throw notRun(error);
+        if (!mayPass || tries === TRIES_MAX) throw abortToNotRun(error);
       }
     }
   } finally {

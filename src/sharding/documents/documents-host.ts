@@ -15,24 +15,26 @@ export interface DocumentsHost extends CoordinatorHost {
   readonly calls: DocumentCalls;
 }
 
-export type CallName = keyof DocumentCalls;
-export type RequestOf<Name extends CallName> = Parameters<DocumentCalls[Name]>[1];
-export type ResultOf<Name extends CallName> = Awaited<ReturnType<DocumentCalls[Name]>>;
+export type DocumentCallName = keyof DocumentCalls;
+export type DocumentRequestOf<Name extends DocumentCallName> = Parameters<DocumentCalls[Name]>[1];
+export type DocumentResultOf<Name extends DocumentCallName> = Awaited<
+  ReturnType<DocumentCalls[Name]>
+>;
 
-export function callOn<Name extends CallName>(
+export function invokeDocumentCall<Name extends DocumentCallName>(
   calls: DocumentCalls,
   context: CallContext,
-  { name, request }: { readonly name: Name; readonly request: RequestOf<Name> },
-): MaybePromise<ResultOf<Name>> {
-  return calls[name](context, request as never) as MaybePromise<ResultOf<Name>>;
+  { name, request }: { readonly name: Name; readonly request: DocumentRequestOf<Name> },
+): MaybePromise<DocumentResultOf<Name>> {
+  return calls[name](context, request as never) as MaybePromise<DocumentResultOf<Name>>;
 }
 
-export function isWriteCall(name: CallName): boolean {
+export function isWriteCall(name: DocumentCallName): boolean {
   if (name === "fillIndexes") return true;
   return name === "insert" || name === "update" || name === "delete" || name === "findAndModify";
 }
 
-export function contextIn(
+export function openNamespaceContext(
   host: Pick<DocumentsHost, "openSession">,
   namespace: string,
 ): CallContext {

@@ -18,13 +18,13 @@ import { RowsLockedError } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { withoutQuotas } from "../links/own-shard.ts";
 import type { ChangeOutbox } from "./change-outbox.ts";
-import type { PartsHost } from "./part-server.ts";
+import type { BucketPartsHost } from "./part-server.ts";
 
 /**
  * The size limit for the recent changes of all shards together, which are stored in one operation.
  */
 const BYTES_MAX = 16 * 1024 * 1024;
-const ANSWER_MS_MAX = 10_000;
+const REPLY_MS_MAX = 10_000;
 
 interface Calls {
   handOver(scope: WatchedScope, bytesMax: number): RecentPart;
@@ -32,7 +32,7 @@ interface Calls {
 }
 
 export class FirstWatch {
-  readonly #host: PartsHost;
+  readonly #host: BucketPartsHost;
   readonly #outbox: ChangeOutbox;
   readonly #service: LinkService<Calls>;
   /** The scopes whose history the meta shard is still collecting. */
@@ -40,7 +40,7 @@ export class FirstWatch {
   /** For each scope, resolves when this shard's handover of its recent changes is durable. */
   readonly #handed = new Map<WatchedScope, Promise<void>>();
 
-  constructor(host: PartsHost, outbox: ChangeOutbox) {
+  constructor(host: BucketPartsHost, outbox: ChangeOutbox) {
     this.#host = host;
     this.#outbox = outbox;
     this.#service = host.links.offer<Calls>("first watch", {
@@ -73,7 +73,7 @@ export class FirstWatch {
     const shards = [...all].filter((each) => each !== META_SHARD);
     const first = await this.#outbox.after(this.#store(scope, shards));
     const confirmed = shards.map((each) => this.#service.call(each, "confirm", scope));
-    if ((await this.#answers(confirmed)) === undefined) {
+    if ((await this.#replies(confirmed)) === undefined) {
       this.#write((tx) => parts.changes.forgetPast(tx, scope));
     }
     await shard.tipDurable();
@@ -87,7 +87,7 @@ export class FirstWatch {
     const { pendingSince = shard.now + 1 } = parts.changes;
     shard.notBefore(pendingSince);
     const handed = shards.map((each) => this.#service.call(each, "handOver", scope, bytesMax));
-    const others = (await this.#answers(handed)) ?? [{ rows: [], lostAt: shard.now }];
+    const others = (await this.#replies(handed)) ?? [{ rows: [], lostAt: shard.now }];
     const before = nextNumber(shard.tip);
     const options = { others, storesRecent: !parts.isDiskFull() };
     this.#write((tx) => parts.changes.watch(tx, scope, options));
@@ -112,10 +112,10 @@ export class FirstWatch {
   }
 
   /** Returns all replies, or undefined if a call fails or times out. */
-  #answers<T>(calls: readonly Promise<T>[]): Promise<T[] | undefined> {
+  #replies<T>(calls: readonly Promise<T>[]): Promise<T[] | undefined> {
     return within(
       this.#host.clock,
-      ANSWER_MS_MAX,
+      REPLY_MS_MAX,
       Promise.all(calls).catch(() => undefined),
     );
   }

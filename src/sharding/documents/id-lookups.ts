@@ -14,8 +14,8 @@ import { RowFootprint } from "../transactions/row-footprint.ts";
 import type { ChangeOutbox } from "./change-outbox.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import { IdReservations } from "./id-reservations.ts";
-import type { Reservation } from "./id-reservations.ts";
-import { arrivalName } from "./part-snapshots.ts";
+import type { IdReservation } from "./id-reservations.ts";
+import { arrivalLockName } from "./part-snapshots.ts";
 import type { PartSnapshots } from "./part-snapshots.ts";
 
 export interface TransactionAddress extends BranchAddress {
@@ -28,7 +28,7 @@ export interface TransactionLookup {
   readonly rows: readonly Key[];
 }
 
-export interface TransactionAnswer {
+export interface TransactionLookupReply {
   readonly taken: readonly Key[];
   /**
    * The transaction's changes to the rows that are absent here. The requesting shard takes over
@@ -50,7 +50,7 @@ export class IdLookups {
   readonly #byTransaction = new WeakMap<InteractiveTransaction, IdReservations>();
   /** The ids that this shard has generated for open transactions. */
   readonly #generated = new IdReservations();
-  readonly #generatedFor = new WeakMap<InteractiveTransaction, Reservation>();
+  readonly #generatedFor = new WeakMap<InteractiveTransaction, IdReservation>();
   /** Recently deleted rows. No other shard may insert such a row until its promise resolves. */
   readonly #deleted = new Map<Key, Promise<void>>();
 
@@ -69,7 +69,7 @@ export class IdLookups {
    * lookup. But the client learns them before the commit and could insert one on another shard,
    * which makes the commit fail.
    */
-  generatedFor(transaction: InteractiveTransaction): Reservation {
+  generatedFor(transaction: InteractiveTransaction): IdReservation {
     return getOrCreate(this.#generatedFor, transaction, () => {
       const reservation = this.#generated.open();
       transaction.onApplied(reservation.close);
@@ -108,7 +108,7 @@ export class IdLookups {
     // Reading `current` fails if this process is no longer the leader.
     const { current, tip } = shard;
     const { taken, absent } = divide(rows, (row) => tip.get(row) !== undefined);
-    const rivals = hasYielded ? undefined : this.#rivals(from, this.#autocommit, absent);
+    const rivals = hasYielded ? undefined : this.#waitForCompeting(from, this.#autocommit, absent);
     if (rivals !== undefined) return rivals.then(() => this.find(from, rows, true));
     const deleted = absent.find((row) => this.#deleted.has(row));
     if (deleted !== undefined) return must(this.#deleted.get(deleted)).then(again);
@@ -120,7 +120,10 @@ export class IdLookups {
   }
 
   /** Reads the rows in the transaction, so that its commit checks that they are still absent. */
-  async findInTransaction(from: number, lookup: TransactionLookup): Promise<TransactionAnswer> {
+  async findInTransaction(
+    from: number,
+    lookup: TransactionLookup,
+  ): Promise<TransactionLookupReply> {
     const { branches, parts } = this.#host;
     const { address, bucketId, rows } = lookup;
     const transaction = branches.transactionAt(address);
@@ -130,7 +133,7 @@ export class IdLookups {
       await transaction.pending?.settled;
       await this.#outbox.catchUp();
     }
-    await this.#rivals(from, reservations, rows);
+    await this.#waitForCompeting(from, reservations, rows);
     const { taken, absent } = transaction.checked(() => {
       return divide(rows, (row) => transaction.get(row) !== undefined);
     });
@@ -143,14 +146,14 @@ export class IdLookups {
 
   /** Makes the transaction's commit wait while a read of the bucket takes its snapshots. */
   announceArrival({ process, client, id }: BranchAddress, bucketId: number): void {
-    this.#host.branches.find(process, client)?.hold(arrivalName(bucketId, id));
+    this.#host.branches.find(process, client)?.hold(arrivalLockName(bucketId, id));
   }
 
   /**
    * Waits for local reservations of the rows if this shard's number is lower than `from`. Giving
    * the lower shard priority keeps two shards from revoking each other's reservations forever.
    */
-  #rivals(from: number, reservations: IdReservations, rows: readonly Key[]) {
+  #waitForCompeting(from: number, reservations: IdReservations, rows: readonly Key[]) {
     if (from < this.#host.links.own) return undefined;
     const rivals = reservations.holding(rows);
     if (rivals.size === 0) return undefined;

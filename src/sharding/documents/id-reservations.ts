@@ -15,18 +15,18 @@ import { pushTo } from "../../base/maps.ts";
  */
 export type IdState = "undecided" | "asking" | "free" | number;
 
-type ByRow = Map<Key, Reservation[]>;
+type ByRow = Map<Key, IdReservation[]>;
 
 export class IdReservations {
   readonly #byRow: ByRow = new Map();
 
-  open(): Reservation {
-    return new Reservation(this.#byRow);
+  open(): IdReservation {
+    return new IdReservation(this.#byRow);
   }
 
   /** Returns the reservations that may still insert one of these rows without another lookup. */
-  holding(rows: readonly Key[]): Set<Reservation> {
-    const found = new Set<Reservation>();
+  holding(rows: readonly Key[]): Set<IdReservation> {
+    const found = new Set<IdReservation>();
     if (this.#byRow.size === 0) return found;
     for (const row of rows) {
       for (const each of this.#byRow.get(row) ?? []) if (each.holds(row)) found.add(each);
@@ -41,7 +41,7 @@ export class IdReservations {
   }
 }
 
-export class Reservation {
+export class IdReservation {
   readonly #byRow: ByRow;
   readonly #states = new Map<Key, IdState>();
   readonly #waiters: (() => void)[] = [];
@@ -96,7 +96,7 @@ export class Reservation {
     if (this.#isClosed) return;
     this.#isClosed = true;
     for (const row of this.#states.keys()) {
-      const all = this.#byRow.get(row) as Reservation[];
+      const all = this.#byRow.get(row) as IdReservation[];
       if (all.length === 1) this.#byRow.delete(row);
       else all.splice(all.indexOf(this), 1);
     }

@@ -16,22 +16,22 @@ import { rowOf } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
-export interface Left<Result> {
+export interface KeyChangeResult<Result> {
   readonly result: Result;
   /** The updated document to insert on its new shard, or undefined if no shard key changed. */
   readonly document?: Buffer | undefined;
 }
 
-interface Place extends Pick<DocumentsHost["parts"], "buckets"> {
+interface KeyChangeScope extends Pick<DocumentsHost["parts"], "buckets"> {
   readonly context: CallContext;
   readonly bucket: string;
 }
 
-export function leave<T>(
-  place: Place,
+export function updateAndLeaveShard<T>(
+  place: KeyChangeScope,
   update: (keyChange: KeyChange) => MaybePromise<T>,
   locksDocument = false,
-): MaybePromise<Left<T>> {
+): MaybePromise<KeyChangeResult<T>> {
   const { buckets, context } = place;
   const transaction = must(context.transaction, "A key must change in a transaction");
   const keyChange: KeyChange = {};
@@ -45,7 +45,10 @@ export function leave<T>(
   });
 }
 
-export function arrive(place: Place, { documents, newIds }: InsertRequest): MaybePromise<void> {
+export function insertOnNewShard(
+  place: KeyChangeScope,
+  { documents, newIds }: InsertRequest,
+): MaybePromise<void> {
   assert(place.context.transaction !== undefined, "A document must arrive in a transaction");
   const insert = (writer: BucketWriter): void => {
     for (const document of documents) {
@@ -56,7 +59,10 @@ export function arrive(place: Place, { documents, newIds }: InsertRequest): Mayb
   return place.buckets.locks.retrying(() => write(place, insert));
 }
 
-function write({ buckets, context, bucket }: Place, work: (writer: BucketWriter) => void): void {
+function write(
+  { buckets, context, bucket }: KeyChangeScope,
+  work: (writer: BucketWriter) => void,
+): void {
   context.write((tx) => {
     const target = { namespace: context.namespace, bucket: buckets.get(tx, context, bucket) };
     buckets.write(tx, { ...target, skipsValidator: true, isMove: true }, work);

@@ -16,10 +16,10 @@ import { idOf } from "../../engine/documents/buckets.ts";
 import type { DocumentCursor, FindRequest } from "../../engine/documents/documents-api.ts";
 import { withIds } from "../../engine/documents/update-documents.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import type { BucketRoutes, Target } from "./bucket-routes.ts";
-import type { ResultOf } from "./documents-host.ts";
-import { readParts } from "./snapshot-reads.ts";
-import type { PartsRead } from "./snapshot-reads.ts";
+import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
+import type { DocumentResultOf } from "./documents-host.ts";
+import { readPartsConsistently } from "./snapshot-reads.ts";
+import type { MultiShardCall } from "./snapshot-reads.ts";
 
 /** The maximum number and total size of the ids in one call. */
 const LIST_IDS = 5_000;
@@ -35,15 +35,15 @@ const simple = documentOf({ locale: "simple" });
 
 type IdList = readonly BsonValue[];
 
-export class ListedWrite<Name extends "update" | "delete"> {
+export class IdListWrite<Name extends "update" | "delete"> {
   readonly #routes: BucketRoutes;
-  readonly #target: Target;
-  readonly #write: PartsRead<Name>;
+  readonly #target: BucketTarget;
+  readonly #write: MultiShardCall<Name>;
   readonly #startedAt: number;
-  readonly #results: ResultOf<Name>[] = [];
+  readonly #results: DocumentResultOf<Name>[] = [];
   #checkInterrupt = (): void => {};
 
-  constructor(routes: BucketRoutes, target: Target, write: PartsRead<Name>) {
+  constructor(routes: BucketRoutes, target: BucketTarget, write: MultiShardCall<Name>) {
     this.#routes = routes;
     this.#target = target;
     this.#write = write;
@@ -54,7 +54,7 @@ export class ListedWrite<Name extends "update" | "delete"> {
    * Returns the results of all calls to the shards. If it rejects, some of the writes may have been
    * applied.
    */
-  run(): Promise<ResultOf<Name>[]> {
+  run(): Promise<DocumentResultOf<Name>[]> {
     return this.#target.context.interruptions.during(async (checkInterrupt) => {
       this.#checkInterrupt = checkInterrupt;
       const { filter: given, ids, collation, hint, let: variables } = this.#write.call.request;
@@ -75,7 +75,7 @@ export class ListedWrite<Name extends "update" | "delete"> {
     const bucket = this.#target.bucket.name;
     const request = { ...query, bucket, projection: onlyId, maxTimeMs: this.#timeLeft() };
     const read = { shards: this.#write.shards, call: { name: "find", request } } as const;
-    const cursors = await readParts(this.#routes, this.#target, read);
+    const cursors = await readPartsConsistently(this.#routes, this.#target, read);
     return allEnded(cursors.map((cursor) => idListsOf(cursor).finally(() => cursor.close())));
   }
 

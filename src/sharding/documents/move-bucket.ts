@@ -23,10 +23,10 @@ import { executeWithoutQuotas } from "../links/own-shard.ts";
 import type { CopyProgress } from "../moves/row-sender.ts";
 import { runMove } from "../moves/run-move.ts";
 import type { MoveSteps } from "../moves/run-move.ts";
-import { moveInterrupted } from "./bucket-copies.ts";
-import type { CopyCalls, MoveName } from "./bucket-copies.ts";
+import { moveInterruptedError } from "./bucket-copies.ts";
+import type { BucketCopyCalls, BucketMoveId } from "./bucket-copies.ts";
 import type { DocumentsHost } from "./documents-host.ts";
-import type { PartsHost } from "./part-server.ts";
+import type { BucketPartsHost } from "./part-server.ts";
 
 /**
  * How long new calls are held while a long write finishes. After that, calls resume for
@@ -36,21 +36,25 @@ const DRAIN_MS_MAX = 500;
 const DRAIN_PAUSE_MS = 2_000;
 const DRAINS_MAX = 30;
 /** The longest time for which calls are held at once when writes outpace the copy. */
-const BRAKE_MS_MAX = 100;
+const THROTTLE_MS_MAX = 100;
 
-export interface MovesHost extends PartsHost {
-  readonly copies: LinkService<CopyCalls>;
+export interface BucketMoveHost extends BucketPartsHost {
+  readonly copies: LinkService<BucketCopyCalls>;
 }
 
-export async function moveBucket(host: MovesHost, bucket: Bucket, layout: Layout): Promise<void> {
+export async function moveBucket(
+  host: BucketMoveHost,
+  bucket: Bucket,
+  layout: Layout,
+): Promise<void> {
   assert(host.links.own === META_SHARD, "Only the meta shard may move a bucket");
   const steps = new BucketMoveSteps(host, bucket, layout);
   await runMove(host, steps);
-  if (!steps.isDone) throw moveInterrupted();
+  if (!steps.isDone) throw moveInterruptedError();
 }
 
 /** Cancels all unfinished bucket moves, drops their copies, and lets held calls continue. */
-export function cancelMoves(host: DocumentsHost): Promise<void> {
+export function cancelBucketMoves(host: DocumentsHost): Promise<void> {
   const {
     shard,
     parts: {
@@ -68,16 +72,16 @@ export function cancelMoves(host: DocumentsHost): Promise<void> {
 
 class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
   isDone = false;
-  readonly #host: MovesHost;
+  readonly #host: BucketMoveHost;
   readonly #bucket: Bucket;
   readonly #layout: Layout;
   readonly #pairs: readonly (readonly [source: number, target: number])[];
-  #name: MoveName;
+  #name: BucketMoveId;
   #phase: MovePhase = "copying";
   #enteredAt = 0;
   #drains = 0;
 
-  constructor(host: MovesHost, bucket: Bucket, layout: Layout) {
+  constructor(host: BucketMoveHost, bucket: Bucket, layout: Layout) {
     this.#host = host;
     this.#bucket = bucket;
     this.#layout = layout;
@@ -92,7 +96,7 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
     for (const each of this.#shards) await links.whenUp(each);
     await executeWithoutQuotas(shard, (tx) => {
       const bucket = this.#find(tx);
-      if (bucket?.id !== this.#bucket.id) throw moveInterrupted();
+      if (bucket?.id !== this.#bucket.id) throw moveInterruptedError();
       if (bucket.indexes.some(({ state }) => state === "building")) {
         throw new CronosError("UNAVAILABLE", `An index of '${bucket.name}' is being built`);
       }
@@ -111,7 +115,8 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
     const { clock, links } = this.#host;
     const all = await this.#pull(false);
     if (!all.every(({ isLast }) => isLast)) {
-      const mayHold = this.#phase !== "held" || clock.monotonic() - this.#enteredAt < BRAKE_MS_MAX;
+      const mayHold =
+        this.#phase !== "held" || clock.monotonic() - this.#enteredAt < THROTTLE_MS_MAX;
       await this.#enter(mayHold && all.some(({ isOutrun }) => isOutrun) ? "held" : "copying");
       return false;
     }
@@ -148,7 +153,7 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
 
   settle(): Promise<void> {
     for (const shard of this.#shards) this.#host.copies.tell(shard, "end");
-    return cancelMoves(this.#host);
+    return cancelBucketMoves(this.#host);
   }
 
   get #shards(): readonly number[] {
@@ -174,7 +179,7 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
     await executeWithoutQuotas(this.#host.shard, (tx) => {
       const bucket = this.#find(tx);
       const move = bucket?.placement?.move;
-      if (bucket === undefined || move?.id !== this.#name.id) throw moveInterrupted();
+      if (bucket === undefined || move?.id !== this.#name.id) throw moveInterruptedError();
       replace(this.#host, tx, withMove(bucket, { ...move, phase }));
     });
   }

@@ -5,8 +5,8 @@ import { progressOf } from "../../engine/documents/index-definitions.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { within } from "../../ports/sleep.ts";
-import type { PartsHost } from "./part-server.ts";
-import { readAnswer, wireAnswer } from "./wire.ts";
+import type { BucketPartsHost } from "./part-server.ts";
+import { decodeWireReply, encodeWireReply } from "./wire.ts";
 
 const PROGRESS_MS = 250;
 
@@ -17,18 +17,19 @@ interface Calls {
   progress(bucket: BucketName, indexId: number): number;
 }
 
-export class PartBuilds {
+export class RemoteIndexBuilds {
   /**
    * The summed build progress of the other shards, by index id. See DocumentRouter.progressOf().
    */
   readonly progress = new Map<number, number>();
-  readonly #host: PartsHost;
+  readonly #host: BucketPartsHost;
   readonly #service: LinkService<Calls>;
 
-  constructor(host: PartsHost) {
+  constructor(host: BucketPartsHost) {
     const { links, parts, catalog, shard } = (this.#host = host);
     this.#service = links.offer<Calls>("index builds", {
-      build: (_from, id) => wireAnswer(catalog.whenCurrent().then(() => parts.builder.build(id))),
+      build: (_from, id) =>
+        encodeWireReply(catalog.whenCurrent().then(() => parts.builder.build(id))),
       progress: (_from, { namespaceId, name }, indexId) => {
         const bucket = parts.buckets.catalog.find(shard.tip, namespaceId, name);
         const index = bucket?.indexes.find(({ id }) => id === indexId);
@@ -48,7 +49,7 @@ export class PartBuilds {
     if (!this.progress.has(indexId)) parts.builder.build(indexId).then(forget, forget);
     this.progress.set(indexId, 0);
     const others = placementOf(bucket).shards.filter((each) => each !== META_SHARD);
-    const builds = others.map((each) => service.call(each, "build", indexId).then(readAnswer));
+    const builds = others.map((each) => service.call(each, "build", indexId).then(decodeWireReply));
     const name = { namespaceId: bucket.namespaceId, name: bucket.name };
     while ((await within(clock, PROGRESS_MS, Promise.all(builds))) === undefined) {
       const asked = others.map((each) => service.call(each, "progress", name, indexId));

@@ -11,15 +11,15 @@ import { atOnce } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { hasScatteredIds } from "../../models/documents/placement.ts";
 import { findReceipt } from "../../models/documents/receipts.ts";
-import { callOn } from "./documents-host.ts";
-import type { CallName, DocumentsHost, RequestOf } from "./documents-host.ts";
-import { arrive, leave } from "./key-change.ts";
+import { invokeDocumentCall } from "./documents-host.ts";
+import type { DocumentCallName, DocumentsHost, DocumentRequestOf } from "./documents-host.ts";
+import { insertOnNewShard, updateAndLeaveShard } from "./key-change.ts";
 import type { SnapshotRequest } from "./part-snapshots.ts";
-import type { Inserting, UniqueIds } from "./unique-ids.ts";
+import type { InsertContext, UniqueIds } from "./unique-ids.ts";
 
-export interface PartCall<Name extends CallName = CallName> {
+export interface BucketPartCall<Name extends DocumentCallName = DocumentCallName> {
   readonly name: Name;
-  readonly request: RequestOf<Name>;
+  readonly request: DocumentRequestOf<Name>;
   /**
    * Changes how the call runs:
    *
@@ -46,10 +46,10 @@ export interface PartCall<Name extends CallName = CallName> {
 
 const undo = new CronosError("CONFLICT", "It was only a trial");
 
-export function runOnPart(
+export function runOnBucketPart(
   host: DocumentsHost & { readonly uniqueIds?: UniqueIds },
-  part: Inserting,
-  call: PartCall,
+  part: InsertContext,
+  call: BucketPartCall,
 ): MaybePromise<unknown> {
   const { context, bucket } = part;
   if (!hasScatteredIds(bucket) || !mayAddIds(call)) return runInMode(host, context, call);
@@ -62,7 +62,7 @@ export function runOnPart(
   });
 }
 
-function mayAddIds({ name, mode, request, staysOnShard }: PartCall): boolean {
+function mayAddIds({ name, mode, request, staysOnShard }: BucketPartCall): boolean {
   if (mode === "receipt" || staysOnShard === true) return false;
   const isUpsert = "isUpsert" in request && request.isUpsert === true;
   return isUpsert || name === "insert" || mode === "merge";
@@ -71,19 +71,19 @@ function mayAddIds({ name, mode, request, staysOnShard }: PartCall): boolean {
 function runInMode(
   host: DocumentsHost,
   context: CallContext,
-  call: PartCall,
+  call: BucketPartCall,
 ): MaybePromise<unknown> {
   const { calls, parts } = host;
   const { mode, request } = call;
-  if (mode === undefined) return callOn(calls, context, call);
+  if (mode === undefined) return invokeDocumentCall(calls, context, call);
   const place = { buckets: parts.buckets, context, bucket: request.bucket };
   if (mode === "leave") {
     const update = (keyChange: KeyChange) => {
-      return callOn(calls, context, { ...call, request: { ...request, keyChange } });
+      return invokeDocumentCall(calls, context, { ...call, request: { ...request, keyChange } });
     };
-    return leave(place, update, call.locksNewest);
+    return updateAndLeaveShard(place, update, call.locksNewest);
   }
-  if (mode === "arrive") return arrive(place, request as RequestOf<"insert">);
+  if (mode === "arrive") return insertOnNewShard(place, request as DocumentRequestOf<"insert">);
   if (mode === "merge") {
     return calls.aggregate(context, { ...(request as AggregateRequest), bucket: "" });
   }
@@ -93,7 +93,7 @@ function runInMode(
   }
   try {
     return context.atomically(() => {
-      atOnce(callOn(calls, context, call));
+      atOnce(invokeDocumentCall(calls, context, call));
       throw undo;
     });
   } catch (error) {

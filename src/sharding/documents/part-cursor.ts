@@ -1,7 +1,7 @@
 /** A cursor that fetches documents in batches from the part of a bucket on another shard. */
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
 
-export interface PartBatch {
+export interface RemoteCursorBatch {
   readonly documents: readonly Buffer[];
   /** Whether the remote cursor is still open. It closes itself after the last document. */
   readonly isOpen: boolean;
@@ -13,17 +13,17 @@ export interface PartBatch {
 }
 
 interface Source {
-  more(): Promise<PartBatch>;
+  more(): Promise<RemoteCursorBatch>;
   close(): void;
 }
 
-export class PartCursor implements DocumentCursor {
+export class RemoteCursor implements DocumentCursor {
   readonly #source: Source;
-  #batch: PartBatch;
+  #batch: RemoteCursorBatch;
   #at = 0;
   #isClosed = false;
 
-  constructor(first: PartBatch, source: Source) {
+  constructor(first: RemoteCursorBatch, source: Source) {
     this.#batch = first;
     this.#source = source;
   }

@@ -25,16 +25,16 @@ import type { Snapshot } from "../../store/base-tree.ts";
 import { RowFootprint } from "../transactions/row-footprint.ts";
 import type { BucketTraffic } from "./bucket-traffic.ts";
 import type { CatalogCopy } from "./catalog-copy.ts";
-import { isWriteCall, contextIn } from "./documents-host.ts";
-import type { CallName, DocumentsHost, ResultOf } from "./documents-host.ts";
+import { isWriteCall, openNamespaceContext } from "./documents-host.ts";
+import type { DocumentCallName, DocumentsHost, DocumentResultOf } from "./documents-host.ts";
 import type { TransactionAddress } from "./id-lookups.ts";
-import { runOnPart } from "./part-call.ts";
-import type { PartCall } from "./part-call.ts";
-import { PartCursor } from "./part-cursor.ts";
-import type { PartBatch } from "./part-cursor.ts";
+import { runOnBucketPart } from "./part-call.ts";
+import type { BucketPartCall } from "./part-call.ts";
+import { RemoteCursor } from "./part-cursor.ts";
+import type { RemoteCursorBatch } from "./part-cursor.ts";
 import type { PartSnapshots } from "./part-snapshots.ts";
 import type { UniqueIds } from "./unique-ids.ts";
-import { fromWire, readAnswer, toWire, wireAnswer } from "./wire.ts";
+import { fromWire, decodeWireReply, toWire, encodeWireReply } from "./wire.ts";
 import type { WriteBatches } from "./write-batches.ts";
 
 /** One more than MongoDB's first batch, so that a result of that size is known to have ended. */
@@ -43,7 +43,9 @@ const BATCH_DOCUMENTS = 5_000;
 const BATCH_BYTES = 1024 * 1024;
 const READERS_MAX = 1_000;
 
-export interface AddressedCall<Name extends CallName = CallName> extends PartCall<Name> {
+export interface AddressedCall<
+  Name extends DocumentCallName = DocumentCallName,
+> extends BucketPartCall<Name> {
   readonly namespace: string;
   /**
    * The bucket id with which the call was routed. If it is omitted, the meta shard routes the call.
@@ -62,7 +64,7 @@ interface Calls {
   close(cursor: number): void;
 }
 
-export interface PartsHost extends DocumentsHost {
+export interface BucketPartsHost extends DocumentsHost {
   readonly catalog: CatalogCopy;
   readonly traffic: BucketTraffic;
   readonly batches: WriteBatches;
@@ -76,8 +78,8 @@ interface OpenCursor {
   readonly snapshot: Snapshot | undefined;
 }
 
-export class PartServer {
-  readonly #host: PartsHost;
+export class BucketPartServer {
+  readonly #host: BucketPartsHost;
   readonly #service: LinkService<Calls>;
   /**
    * The open cursors of each calling process. The caller limits and expires them together with its
@@ -93,12 +95,13 @@ export class PartServer {
   readonly #running = createPerShard(() => new Map<number, Interruptions>());
   #lastId = 0;
 
-  constructor(host: PartsHost) {
+  constructor(host: BucketPartsHost) {
     this.#host = host;
-    this.#readerIn = memoize(READERS_MAX, (namespace) => contextIn(host, namespace));
+    this.#readerIn = memoize(READERS_MAX, (namespace) => openNamespaceContext(host, namespace));
     this.#service = host.links.offer<Calls>("documents", {
-      run: (from, id, call) => wireAnswer(this.#serve(from, id, fromWire(call) as AddressedCall)),
-      more: (from, cursor) => wireAnswer(this.#read(from, cursor, BATCH_DOCUMENTS)),
+      run: (from, id, call) =>
+        encodeWireReply(this.#serve(from, id, fromWire(call) as AddressedCall)),
+      more: (from, cursor) => encodeWireReply(this.#read(from, cursor, BATCH_DOCUMENTS)),
       interrupt: (from, id) => this.#running[from]?.get(id)?.interrupt(),
       close: (from, cursor) => this.#close(from, cursor),
     });
@@ -111,11 +114,11 @@ export class PartServer {
    * Runs a call on a shard. Outside of transactions and batches, it resolves when everything that
    * the call read or wrote is durable.
    */
-  async call<Name extends CallName>(
+  async call<Name extends DocumentCallName>(
     shard: number,
     call: AddressedCall<Name>,
     context: CallContext,
-  ): Promise<ResultOf<Name>> {
+  ): Promise<DocumentResultOf<Name>> {
     const { links } = this.#host;
     const service = this.#service;
     const { interruptions } = context;
@@ -131,19 +134,19 @@ export class PartServer {
       ? this.#serve(shard, id, call)
       : service.call(shard, "run", id, toWire(call));
     const answer = await interruptions.elsewhere(sent, interrupt);
-    const result = isOwn ? answer : readAnswer(answer);
-    if (!hasCursor(call)) return result as ResultOf<Name>;
-    const { unseenSince } = result as PartBatch;
+    const result = isOwn ? answer : decodeWireReply(answer);
+    if (!hasCursor(call)) return result as DocumentResultOf<Name>;
+    const { unseenSince } = result as RemoteCursorBatch;
     if (unseenSince !== undefined) noteUnseen(context, unseenSince);
-    const cursor: DocumentCursor = new PartCursor(result as PartBatch, {
+    const cursor: DocumentCursor = new RemoteCursor(result as RemoteCursorBatch, {
       more: async () => {
         if (links.to(shard) !== link) throw cursorLost(shard);
         const batch = service.call(shard, "more", id);
-        return readAnswer(await interruptions.elsewhere(batch, interrupt));
+        return decodeWireReply(await interruptions.elsewhere(batch, interrupt));
       },
       close: () => service.tell(shard, "close", id),
     });
-    if (!isInterrupted || call.mode !== undefined) return cursor as ResultOf<Name>;
+    if (!isInterrupted || call.mode !== undefined) return cursor as DocumentResultOf<Name>;
     // The shard finished before the interrupt arrived. Fail anyway, because the remaining stages
     // may take long.
     cursor.close();
@@ -155,7 +158,7 @@ export class PartServer {
     const isWrite = isWriteCall(call.name) || call.mode === "merge";
     const link = links.to(from);
     const base = this.#contextOf(from, call, isWrite);
-    const room = isWrite ? base.room() : unseenEvents(this.#host, base, call.request.bucket);
+    const room = isWrite ? base.room() : whenChangesVisible(this.#host, base, call.request.bucket);
     if (room !== undefined) await room;
     const taken = call.mode === undefined ? call.snapshot : undefined;
     assert(!taken || !(isWrite || call.transaction), "Only a plain read may use a snapshot");
@@ -197,7 +200,7 @@ export class PartServer {
     if (batch !== undefined) return this.#host.batches.contextOf(from, batch, namespace);
     const isRead = !isWrite && name !== "aggregate";
     if (transaction === undefined && isRead) return this.#readerIn(namespace);
-    const alone = contextIn(this.#host, namespace);
+    const alone = openNamespaceContext(this.#host, namespace);
     if (transaction === undefined) return alone;
     const context = alone.inTransaction(this.#host.branches.transactionAt(transaction));
     if (call.locksNewest === true) {
@@ -233,10 +236,10 @@ export class PartServer {
       return context.settled()?.then(take) ?? take();
     }
     this.#host.traffic.count(bucket.id);
-    return runOnPart(this.#host, { context, bucket, address: call.transaction }, call);
+    return runOnBucketPart(this.#host, { context, bucket, address: call.transaction }, call);
   }
 
-  async #read(from: number, id: number, count: number): Promise<PartBatch> {
+  async #read(from: number, id: number, count: number): Promise<RemoteCursorBatch> {
     const cursor = this.#cursors[from]?.get(id)?.cursor;
     if (cursor === undefined) throw cursorLost(this.#host.links.own);
     let isOpen = false;
@@ -280,8 +283,8 @@ export function currentBucket(
  * Returns a promise that a read must await if change streams have reported writes that are not
  * visible yet. A client that has received a change expects to be able to read it.
  */
-export function unseenEvents(
-  { traffic: { announced }, parts }: PartsHost,
+export function whenChangesVisible(
+  { traffic: { announced }, parts }: BucketPartsHost,
   context: CallContext,
   bucket: string,
 ): Promise<void> | undefined {
@@ -289,7 +292,7 @@ export function unseenEvents(
   return parts.changes.kept(scopeOf(context.namespaceName, bucket)) && announced;
 }
 
-function hasCursor({ name }: PartCall): boolean {
+function hasCursor({ name }: BucketPartCall): boolean {
   return name === "find" || name === "scan" || name === "aggregate";
 }
 

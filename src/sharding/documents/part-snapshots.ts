@@ -3,7 +3,7 @@
  * the snapshots of one read show each document exactly once (snapshot-reads.ts).
  *
  * A transaction that brings an _id to a shard has a branch on every shard of the bucket, and holds
- * a lock named by arrivalName() on each. A read first *pins* its highest shard, by claiming the
+ * a lock named by arrivalLockName() on each. A read first *pins* its highest shard, by claiming the
  * whole range of these locks there:
  *
  *   - The highest shard is never the commit-point shard, and must prepare first. So no such
@@ -24,7 +24,7 @@ import type { DurableState } from "../../engine/sessions/call-context.ts";
 import { documentsPrefix, rangeOf } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Snapshot } from "../../store/base-tree.ts";
-import type { Claim } from "../transactions/held-rows.ts";
+import type { RowClaim } from "../transactions/held-rows.ts";
 import { RowFootprint } from "../transactions/row-footprint.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 
@@ -46,10 +46,10 @@ export interface PartSnapshot extends DurableState {
   readonly unseenSince: number | undefined;
 }
 
-interface Unused extends PartSnapshot {
+interface UnusedSnapshot extends PartSnapshot {
   readonly reader: number;
   readonly takenAt: number;
-  readonly pin: Claim | undefined;
+  readonly pin: RowClaim | undefined;
   readonly timer: Timer;
   readonly waiters: (() => void)[];
 }
@@ -61,7 +61,7 @@ interface Calls {
 export class PartSnapshots {
   readonly #host: DocumentsHost;
   readonly #service: LinkService<Calls>;
-  readonly #unused = new Map<string, Unused>();
+  readonly #unused = new Map<string, UnusedSnapshot>();
 
   constructor(host: DocumentsHost) {
     this.#host = host;
@@ -125,10 +125,10 @@ export class PartSnapshots {
     return Promise.all(ends);
   }
 
-  #pin(bucketId: number): Claim {
+  #pin(bucketId: number): RowClaim {
     const { held, links } = this.#host;
     assert(links.own !== META_SHARD, "A pin must be on a shard that prepares");
-    const ranges = [rangeOf(arrivalName(bucketId, ""))];
+    const ranges = [rangeOf(arrivalLockName(bucketId, ""))];
     return held.claim(new RowFootprint({ reads: { keys: [], ranges } }));
   }
 
@@ -136,7 +136,7 @@ export class PartSnapshots {
     if (this.#unused.has(id)) this.#remove(id).view.release();
   }
 
-  #remove(id: string): Unused {
+  #remove(id: string): UnusedSnapshot {
     const unused = must(this.#unused.get(id));
     this.#unused.delete(id);
     unused.timer.cancel();
@@ -150,7 +150,7 @@ export class PartSnapshots {
  * Returns the name of the lock that a transaction holds while it adds an _id to a bucket. It is not
  * the key of any row, and includes the transaction id so that transactions do not block each other.
  */
-export function arrivalName(bucketId: number, transactionId: string): Key {
+export function arrivalLockName(bucketId: number, transactionId: string): Key {
   return `${documentsPrefix}\xff${keyU32(bucketId)}${transactionId}`;
 }
 

@@ -8,11 +8,11 @@ import { distinctIn } from "../../engine/documents/read-documents.ts";
 import { afterwards } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { bucketAway, isOnlyOn } from "../../models/documents/placement.ts";
-import type { BucketRoutes, Target } from "./bucket-routes.ts";
+import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
 import { insertDivided } from "./divided-insert.ts";
 import { DividedReads } from "./divided-reads.ts";
 import { DividedWrites } from "./divided-writes.ts";
-import type { CallName, RequestOf, ResultOf } from "./documents-host.ts";
+import type { DocumentCallName, DocumentRequestOf, DocumentResultOf } from "./documents-host.ts";
 import { ShardInputs } from "./shard-inputs.ts";
 import { routePipeline, usesOtherShards } from "./spread-pipeline.ts";
 
@@ -20,17 +20,20 @@ import { routePipeline, usesOtherShards } from "./spread-pipeline.ts";
  * `beforeInsert` runs before each insert or upsert, and can create a missing bucket on another
  * shard.
  */
-export function routedCalls(
+export function routedDocumentCalls(
   routes: BucketRoutes,
   beforeInsert: (context: CallContext, bucket: string) => void,
 ): DocumentCalls {
   const reads = new DividedReads(routes);
   const writes = new DividedWrites(routes, reads);
-  const routed = <Name extends CallName>(
+  const routed = <Name extends DocumentCallName>(
     name: Name,
-    divided: (target: Target, request: RequestOf<Name>) => MaybePromise<ResultOf<Name>>,
+    divided: (
+      target: BucketTarget,
+      request: DocumentRequestOf<Name>,
+    ) => MaybePromise<DocumentResultOf<Name>>,
   ) => {
-    return (context: CallContext, request: RequestOf<Name>) => {
+    return (context: CallContext, request: DocumentRequestOf<Name>) => {
       if (name === "insert" || ("isUpsert" in request && request.isUpsert === true)) {
         beforeInsert(context, request.bucket);
       }

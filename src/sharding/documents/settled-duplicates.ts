@@ -7,7 +7,7 @@ import type { DuplicateId } from "../../models/documents/duplicate-ids.ts";
 import { documentsHead } from "../../models/documents/rows.ts";
 import { KeyRangeSet } from "../../shard/turns.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { preparedHead } from "../transactions/prepared-writes.ts";
+import { readPreparedHeader } from "../transactions/prepared-writes.ts";
 
 /** The maximum number of ids per bucket in the error message. The error's details list all ids. */
 const LISTED_MAX = 1_000;
@@ -22,7 +22,7 @@ export function findSettledDuplicates(viewOf: (shard: number) => ReadView): Dupl
   const preparedOn = (shard: number): KeyRangeSet[] => {
     return getOrCreate(prepared, shard, () => {
       const rows = rowsOf(viewOf(shard), preparedKind);
-      return Array.from(rows, ([, row]) => new KeyRangeSet(preparedHead(row).held?.writes));
+      return Array.from(rows, ([, row]) => new KeyRangeSet(readPreparedHeader(row).held?.writes));
     });
   };
   return findDuplicateIds(viewOf).filter(({ bucket, idKey, shards }) => {

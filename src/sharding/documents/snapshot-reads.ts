@@ -4,47 +4,50 @@ import { outcomeOf } from "../../base/outcome.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
 import { Interruptions } from "../../engine/sessions/interruptions.ts";
 import { hasScatteredIds } from "../../models/documents/placement.ts";
-import type { BucketRoutes, Target } from "./bucket-routes.ts";
-import type { CallName, ResultOf } from "./documents-host.ts";
-import { PartCursor } from "./part-cursor.ts";
-import type { PartCall } from "./part-call.ts";
+import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
+import type { DocumentCallName, DocumentResultOf } from "./documents-host.ts";
+import { RemoteCursor } from "./part-cursor.ts";
+import type { BucketPartCall } from "./part-call.ts";
 import { isSnapshotLost } from "./part-snapshots.ts";
 
 /** The maximum number of attempts. An attempt fails if a shard restarts or hangs. */
 const TRIES_MAX = 10;
 
-export interface PartsRead<Name extends CallName> {
+export interface MultiShardCall<Name extends DocumentCallName> {
   readonly shards: readonly number[];
-  readonly call: PartCall<Name>;
+  readonly call: BucketPartCall<Name>;
 }
 
 /**
  * Returns whether a read needs coordinated snapshots. It does not in a transaction, which already
  * has snapshots, or if the shard key is _id, which never changes.
  */
-export function needsSnapshots({ host }: BucketRoutes, { context, bucket }: Target): boolean {
+export function needsSnapshots({ host }: BucketRoutes, { context, bucket }: BucketTarget): boolean {
   if (context.transaction !== undefined || !hasScatteredIds(bucket)) return false;
   return host.uniqueIds?.isSupported(bucket) === true;
 }
 
 /** Returns the results in the order of the shards. */
-export function readParts<Name extends CallName>(
+export function readPartsConsistently<Name extends DocumentCallName>(
   routes: BucketRoutes,
-  target: Target,
-  read: PartsRead<Name>,
-): Promise<ResultOf<Name>[]> {
+  target: BucketTarget,
+  read: MultiShardCall<Name>,
+): Promise<DocumentResultOf<Name>[]> {
   const { shards, call } = read;
-  if (shards.length === 1 || !needsSnapshots(routes, target)) return readEach(routes, target, read);
+  if (shards.length === 1 || !needsSnapshots(routes, target))
+    return readPartsIndependently(routes, target, read);
   // An interrupt of this call must also reach the reads that start later, after an await.
   const interruptions = new Interruptions();
-  const run = async (checkInterrupt: () => void): Promise<ResultOf<Name>[]> => {
+  const run = async (checkInterrupt: () => void): Promise<DocumentResultOf<Name>[]> => {
     for (let tries = 1; ; tries++) {
       const id = routes.host.newId();
       try {
         await takeSnapshots(routes, target, { shards, id });
         checkInterrupt();
         const atSnapshots = { shards, call: { ...call, snapshot: { id } } };
-        return await interruptions.claiming(() => readEach(routes, target, atSnapshots));
+        return await interruptions.claiming(() =>
+          readPartsIndependently(routes, target, atSnapshots),
+        );
       } catch (error) {
         must(routes.host.partSnapshots).dropOn(shards, id);
         const isLost = isSnapshotLost(error) || outcomeOf(error) === "unknown";
@@ -60,17 +63,17 @@ export function readParts<Name extends CallName>(
  * Reads each part independently, without coordinated snapshots. If a read fails, the other cursors
  * are closed.
  */
-export async function readEach<Name extends CallName>(
+export async function readPartsIndependently<Name extends DocumentCallName>(
   routes: BucketRoutes,
-  target: Target,
-  { shards, call }: PartsRead<Name>,
-): Promise<ResultOf<Name>[]> {
+  target: BucketTarget,
+  { shards, call }: MultiShardCall<Name>,
+): Promise<DocumentResultOf<Name>[]> {
   const reads = shards.map((shard) => routes.send(target, shard, call));
   try {
     return await allEnded(reads);
   } catch (error) {
     for (const read of await Promise.allSettled<unknown>(reads)) {
-      if (read.status === "fulfilled" && read.value instanceof PartCursor) read.value.close();
+      if (read.status === "fulfilled" && read.value instanceof RemoteCursor) read.value.close();
     }
     throw error;
   }
@@ -79,7 +82,7 @@ export async function readEach<Name extends CallName>(
 /** Pins the highest shard, and then takes the snapshots of the others. See part-snapshots.ts. */
 async function takeSnapshots(
   routes: BucketRoutes,
-  target: Target,
+  target: BucketTarget,
   { shards, id }: { readonly shards: readonly number[]; readonly id: string },
 ): Promise<void> {
   const highest = Math.max(...shards);

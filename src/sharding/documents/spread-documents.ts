@@ -25,34 +25,34 @@ import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
 import type { Layout } from "../../models/documents/placement.ts";
 import { within } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
-import { BucketCopies } from "./bucket-copies.ts";
+import { BucketCopier } from "./bucket-copies.ts";
 import { BucketLoads } from "./bucket-loads.ts";
 import { BucketPlacer } from "./bucket-placer.ts";
-import type { PlacerParts } from "./bucket-placer.ts";
+import type { BucketPlacerParts } from "./bucket-placer.ts";
 import { BucketRoutes } from "./bucket-routes.ts";
 import { BucketTraffic } from "./bucket-traffic.ts";
 import { CatalogCopy } from "./catalog-copy.ts";
 import { ChangeOutbox } from "./change-outbox.ts";
 import { sumOf } from "./divided-reads.ts";
-import { coordinatedTransaction, transact } from "./document-transactions.ts";
+import { coordinatedTransaction, transactWithRetries } from "./document-transactions.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import { FirstWatch } from "./first-watch.ts";
 import { IdLookups } from "./id-lookups.ts";
-import { PartBuilds } from "./part-builds.ts";
+import { RemoteIndexBuilds } from "./part-builds.ts";
 import { currentBucket } from "./part-server.ts";
-import type { PartsHost } from "./part-server.ts";
+import type { BucketPartsHost } from "./part-server.ts";
 import { PartSnapshots } from "./part-snapshots.ts";
-import { routedCalls } from "./routed-calls.ts";
+import { routedDocumentCalls } from "./routed-calls.ts";
 import { UniqueIds } from "./unique-ids.ts";
 import { WriteBatches } from "./write-batches.ts";
 
 /** A process that does not reply within this time is left out of the metrics. */
-const ANSWER_MS_MAX = 1_000;
+const REPLY_MS_MAX = 1_000;
 
 /**
  * A request to divide a bucket over all shards by `key`, or to move the whole bucket to `shard`.
  */
-export type BucketChange = {
+export type BucketMoveRequest = {
   readonly kind: "move bucket";
   readonly namespace: string;
   readonly bucket: string;
@@ -62,20 +62,20 @@ interface Calls {
   cursors(): number;
 }
 
-export class SpreadDocuments implements DocumentRouter {
+export class ShardedDocuments implements DocumentRouter {
   readonly calls: DocumentCalls;
   /** Only the meta shard has a placer. */
   readonly placer: BucketPlacer | undefined;
-  readonly #host: PartsHost & PlacerParts;
+  readonly #host: BucketPartsHost & BucketPlacerParts;
   readonly #routes: BucketRoutes;
   readonly #outbox: ChangeOutbox;
   readonly #lookups: IdLookups;
   readonly #firstWatch: FirstWatch;
-  readonly #builds: PartBuilds;
+  readonly #builds: RemoteIndexBuilds;
   readonly #loads: BucketLoads;
   readonly #service: LinkService<Calls>;
 
-  constructor(given: Omit<DocumentsHost, "parts" | "calls"> & PlacerParts) {
+  constructor(given: Omit<DocumentsHost, "parts" | "calls"> & BucketPlacerParts) {
     const own = { ...given, ...given.documents.shardParts, traffic: new BucketTraffic() };
     const host = { ...own, catalog: new CatalogCopy(own), batches: new WriteBatches(own) };
     const { links, parts, documents } = (this.#host = host);
@@ -86,19 +86,19 @@ export class SpreadDocuments implements DocumentRouter {
     const uniqueIds = new UniqueIds(host, this.#lookups);
     this.#routes = new BucketRoutes({ ...host, partSnapshots, uniqueIds });
     this.#firstWatch = new FirstWatch(host, this.#outbox);
-    this.#builds = new PartBuilds(host);
+    this.#builds = new RemoteIndexBuilds(host);
     this.#loads = new BucketLoads(host, () => must(this.placer));
-    this.calls = routedCalls(this.#routes, (context, name) => {
+    this.calls = routedDocumentCalls(this.#routes, (context, name) => {
       if (this.#placesNew(context, name)) documents.createBucket(context, name);
     });
     this.#service = links.offer<Calls>("bucket work", {
       cursors: () => documents.counts().documentCursors,
     });
-    const copies = new BucketCopies(host, this.#outbox).service;
+    const copies = new BucketCopier(host, this.#outbox).service;
     documents.routeThrough(this);
     if (links.own !== META_SHARD) return;
     this.placer = new BucketPlacer({ ...host, copies });
-    parts.changes.isSpread = (scope) => this.#isSpread(scope);
+    parts.changes.isSpread = (scope) => this.#hasPlacedBucket(scope);
     host.loadBalancer.register(this.#loads);
   }
 
@@ -117,7 +117,7 @@ export class SpreadDocuments implements DocumentRouter {
    * Starts a move in the background. A failure is reported in `placer.problem`. Runs on the meta
    * shard.
    */
-  move(wanted: BucketChange): void {
+  move(wanted: BucketMoveRequest): void {
     const { namespaces, shard } = this.#host;
     const placer = must(this.placer);
     const { id: namespaceId } = namespaces.find(shard.tip, wanted.namespace);
@@ -147,7 +147,7 @@ export class SpreadDocuments implements DocumentRouter {
         links.own === META_SHARD || (context.transaction === undefined && held.isEmpty);
       const isHere = isFree && isOnlyOn(bucket, links.own);
       if (isHere) return context.atomically(() => atOnce(work(context)));
-      if (context.transaction === undefined) return transact(this.#host, context, work);
+      if (context.transaction === undefined) return transactWithRetries(this.#host, context, work);
       return this.#routes.orEnd(context, () => work(context));
     });
   }
@@ -211,7 +211,7 @@ export class SpreadDocuments implements DocumentRouter {
     const asked = (catalog.wasSent ? links.others : []).map((other) => {
       return within(
         clock,
-        ANSWER_MS_MAX,
+        REPLY_MS_MAX,
         this.#service.call(other, "cursors").catch(() => 0),
       );
     });
@@ -227,7 +227,7 @@ export class SpreadDocuments implements DocumentRouter {
     return currentBucket(this.#host, context, name) === undefined && !this.#host.loadBalancer.isOff;
   }
 
-  #isSpread(scope: WatchedScope): boolean {
+  #hasPlacedBucket(scope: WatchedScope): boolean {
     return must(this.placer).buckets.some(({ placement, namespaceId, name }) => {
       const namespace = placement && this.#host.namespaces.pathOf(namespaceId);
       return namespace !== undefined && containsScope(scope, scopeOf(namespace, name));

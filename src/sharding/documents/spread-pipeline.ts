@@ -53,15 +53,15 @@ import { matching } from "../../mql/pipeline/stages/match.ts";
 import { scoredDocument } from "../../mql/pipeline/stages/vector-search.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { BucketRoutes } from "./bucket-routes.ts";
-import { isAway } from "./catalog-copy.ts";
-import { ownerOfNew } from "./divided-insert.ts";
+import { isRemoteBucket } from "./catalog-copy.ts";
+import { shardOfNewDocument } from "./divided-insert.ts";
 import type { DividedReads } from "./divided-reads.ts";
-import { contextIn } from "./documents-host.ts";
+import { openNamespaceContext } from "./documents-host.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import { currentBucket } from "./part-server.ts";
-import type { PartCall } from "./part-call.ts";
+import type { BucketPartCall } from "./part-call.ts";
 import { ShardInputs } from "./shard-inputs.ts";
-import { readParts } from "./snapshot-reads.ts";
+import { readPartsConsistently } from "./snapshot-reads.ts";
 
 /** The maximum number of documents in one write of $merge. */
 const MERGE_DOCUMENTS = 500;
@@ -100,7 +100,7 @@ export function routePipeline(
       return written === undefined ? result : traffic.writing(written.bucket, result);
     }
     if (context.isAtomic) throw bucketAway(request.bucket);
-    return new SpreadPipeline(host, context, request).run();
+    return new CrossShardPipeline(host, context, request).run();
   });
 }
 
@@ -112,18 +112,18 @@ export function usesOtherShards(
   const seen = new Set<number>();
   const uses = (own: CallContext, bucket: string, pipeline: BsonArray): boolean => {
     return [{ namespace: undefined, bucket }, ...bucketsInPipeline(pipeline)].some((each) => {
-      const there = each.namespace === undefined ? own : contextIn(host, each.namespace);
+      const there = each.namespace === undefined ? own : openNamespaceContext(host, each.namespace);
       const found = currentBucket(host, there, each.bucket);
       if (found === undefined || seen.has(found.id)) return false;
       seen.add(found.id);
       const view = viewOf(found.settings);
-      return view === undefined ? isAway(found) : uses(there, view.viewOn, view.pipeline);
+      return view === undefined ? isRemoteBucket(found) : uses(there, view.viewOn, view.pipeline);
     });
   };
   return uses(context, request.bucket, request.pipeline);
 }
 
-class SpreadPipeline implements PipelineSources {
+class CrossShardPipeline implements PipelineSources {
   readonly #host: PipelineHost;
   readonly #context: CallContext;
   /**
@@ -142,7 +142,7 @@ class SpreadPipeline implements PipelineSources {
     this.#context = context;
     this.#depth = request.depth ?? 0;
     const { transaction, namespaceName } = context;
-    this.#reader = transaction ? context : contextIn(host.routes.host, namespaceName);
+    this.#reader = transaction ? context : openNamespaceContext(host.routes.host, namespaceName);
     this.#parts = { ...parts, memory: parts.use.memoryOfCursor(request.allowDiskUse) };
     this.#compiled = compileAggregate(this.#parts, context, request);
   }
@@ -202,7 +202,7 @@ class SpreadPipeline implements PipelineSources {
   #sourceOf({ database, collection: name }: CollectionName) {
     const { buckets } = this.#parts;
     const isOwn = database === undefined || database === this.#reader.namespaceName;
-    const context = isOwn ? this.#reader : contextIn(this.#host.routes.host, database);
+    const context = isOwn ? this.#reader : openNamespaceContext(this.#host.routes.host, database);
     const namespace = buckets.namespaceOf(context);
     return { context, source: namespace && sourceOf(buckets, context.view(), { namespace, name }) };
   }
@@ -220,7 +220,9 @@ class SpreadPipeline implements PipelineSources {
     const shards = reads.shardsOf(target, { ...options, ...(split && { node: split.filter }) });
     const name = "pipeline" in part ? "aggregate" : "find";
     const call = { name, request: { ...options, ...part } } as const;
-    const parts = await this.#inputs.open(await readParts(routes, target, { shards, call }));
+    const parts = await this.#inputs.open(
+      await readPartsConsistently(routes, target, { shards, call }),
+    );
     return split?.merge(parts, this) ?? eachBytes(pipeline.run(mergeParts(parts, {}), this));
   }
 
@@ -247,7 +249,7 @@ class SpreadPipeline implements PipelineSources {
   ): Promise<void> {
     const { routes } = this.#host;
     const { asked } = this.#compiled;
-    const callFor = (share: readonly Buffer[]): PartCall<"aggregate"> => {
+    const callFor = (share: readonly Buffer[]): BucketPartCall<"aggregate"> => {
       const $documents = documentOf({ $literal: share.map((each) => readDocument(each)) });
       const pipeline = [documentOf({ $documents }), must(asked.pipeline.at(-1))];
       const own = { bucket: end.into.collection, bypassValidation: asked.bypassValidation };
@@ -258,7 +260,7 @@ class SpreadPipeline implements PipelineSources {
       checkMergeFields(layout, end);
       const any = shardOfSlot(layout, this.#parts.random.below(SLOTS));
       const shares = new Map<number, Buffer[]>([[any, []]]);
-      for (const each of documents) pushTo(shares, ownerOfNew(layout, each) ?? any, each);
+      for (const each of documents) pushTo(shares, shardOfNewDocument(layout, each) ?? any, each);
       const send = () => [...shares].map(([to, share]) => routes.send(target, to, callFor(share)));
       return must((await routes.together(target, send))[0]);
     });

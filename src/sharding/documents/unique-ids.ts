@@ -27,16 +27,16 @@ import type { Bucket } from "../../models/documents/bucket.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/spread.ts";
-import { processGone, voided } from "../links/own-shard.ts";
+import { reasonProcessDown, abortedError } from "../links/own-shard.ts";
 import type { DocumentsHost } from "./documents-host.ts";
 import { footprintOf } from "./id-lookups.ts";
 import type {
   IdLookups,
   TransactionAddress,
-  TransactionAnswer,
+  TransactionLookupReply,
   TransactionLookup,
 } from "./id-lookups.ts";
-import type { Reservation } from "./id-reservations.ts";
+import type { IdReservation } from "./id-reservations.ts";
 import { fromWire, toWire } from "./wire.ts";
 
 /** Release 0.2.0 lacks this service, as well as part-snapshots.ts and listed-writes.ts. */
@@ -55,7 +55,7 @@ interface Calls {
 }
 
 /** A call that may insert documents on this shard. */
-export interface Inserting {
+export interface InsertContext {
   readonly context: CallContext;
   readonly bucket: Bucket;
   readonly address: TransactionAddress | undefined;
@@ -85,7 +85,7 @@ export class UniqueIds {
   }
 
   /** Runs a call that passes each new document to `ids`. */
-  checking<T>(call: Inserting, run: (ids: NewIds) => MaybePromise<T>): MaybePromise<T> {
+  checking<T>(call: InsertContext, run: (ids: NewIds) => MaybePromise<T>): MaybePromise<T> {
     const check = new IdCheck(this.#parts, call);
     let result: MaybePromise<T> | undefined;
     try {
@@ -98,12 +98,12 @@ export class UniqueIds {
 }
 
 class IdCheck implements NewIds {
-  readonly reservation: Reservation;
+  readonly reservation: IdReservation;
   readonly #parts: Parts;
-  readonly #call: Inserting;
-  readonly #generated: Reservation | undefined;
+  readonly #call: InsertContext;
+  readonly #generated: IdReservation | undefined;
 
-  constructor(parts: Parts, call: Inserting) {
+  constructor(parts: Parts, call: InsertContext) {
     const { transaction } = call.context;
     assert(!transaction === !call.address, "A transaction on a part must have a coordinator");
     this.#parts = parts;
@@ -202,7 +202,7 @@ class IdCheck implements NewIds {
       if (host.links.to(shard) === undefined) await host.links.whenUp(shard);
       if (host.links.lacks(shard, SERVICE)) return [];
       const answer = await service.call(shard, "findInTransaction", lookup);
-      const { taken, changes } = fromWire(answer) as TransactionAnswer;
+      const { taken, changes } = fromWire(answer) as TransactionLookupReply;
       if (changes.length > 0) {
         const target = { namespace: context.namespace, bucket };
         context.write((tx) => host.parts.buckets.adoptChanges(tx, target, changes));
@@ -212,13 +212,13 @@ class IdCheck implements NewIds {
       if (isInternalError(thrown) || !isCronosError(thrown)) throw thrown;
       // Abort, because the lost reply may have carried change events that the transaction must
       // report.
-      const error = thrown.code === "UNAVAILABLE" ? voided(processGone) : thrown;
+      const error = thrown.code === "UNAVAILABLE" ? abortedError(reasonProcessDown) : thrown;
       must(context.transaction).end(error);
       throw error;
     }
   }
 }
 
-function fullNameOf({ context, bucket }: Inserting): string {
+function fullNameOf({ context, bucket }: InsertContext): string {
   return `${context.namespaceName}.${bucket.name}`;
 }

@@ -27,7 +27,7 @@ export function toWire(value: unknown): unknown {
     // The serializer calls back into JavaScript for each buffer, but not for a string.
     return [DOCUMENTS, Buffer.concat(value).toString("latin1")];
   }
-  if (isCarried(value)) return value;
+  if (needsNoEncoding(value)) return value;
   if (isError(value)) {
     const { code, message, details } = toCronosError(value);
     return [ERROR, toWire({ code, message, details })];
@@ -38,7 +38,7 @@ export function toWire(value: unknown): unknown {
 
 export function fromWire(value: unknown): unknown {
   if (typeof value !== "object" || value === null) return value;
-  if (isCarried(value)) return value;
+  if (needsNoEncoding(value)) return value;
   if (!Array.isArray(value)) return mapFields(value, fromWire);
   const [tag, payload] = value as [number, unknown];
   if (tag === LIST) return (payload as unknown[]).map(fromWire);
@@ -53,7 +53,7 @@ export function fromWire(value: unknown): unknown {
 /**
  * Returns whether links carry the value unchanged, as they do bytes, vectors and sets of numbers.
  */
-function isCarried(value: object): boolean {
+function needsNoEncoding(value: object): boolean {
   return !Array.isArray(value) && Symbol.iterator in value;
 }
 
@@ -78,11 +78,11 @@ function split(bytes: Buffer): Buffer[] {
  * Encodes a result or an error as a reply. This preserves all details of an error, such as the
  * values of a duplicate key.
  */
-export function wireAnswer(result: Promise<unknown>): Promise<unknown> {
+export function encodeWireReply(result: Promise<unknown>): Promise<unknown> {
   return result.then(toWire, toWire);
 }
 
-export function readAnswer<T>(answer: unknown): T {
+export function decodeWireReply<T>(answer: unknown): T {
   const result = fromWire(answer);
   if (isError(result)) throw result;
   return result as T;

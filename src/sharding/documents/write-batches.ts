@@ -22,7 +22,7 @@ interface Calls {
   sync(batch: number, isLast: boolean): void;
 }
 
-export interface Batch {
+export interface StatementBatch {
   readonly id: number;
   /** The shards that the batch has used, each with the link on which its statements were sent. */
   readonly links: Map<number, object | undefined>;
@@ -37,7 +37,7 @@ export interface Batch {
 export class WriteBatches {
   readonly #host: BatchesHost;
   readonly #service: LinkService<Calls>;
-  readonly #open = new Map<object, Batch>();
+  readonly #open = new Map<object, StatementBatch>();
   /** The pending syncs of unacknowledged batches, by session. */
   readonly #unsynced = new Map<object, Promise<void>>();
   /** The contexts of the batches that run on this shard, by calling process and batch id. */
@@ -75,7 +75,7 @@ export class WriteBatches {
     });
   }
 
-  of(context: CallContext): Batch | undefined {
+  of(context: CallContext): StatementBatch | undefined {
     return this.#open.size === 0 ? undefined : this.#open.get(context.sessionKey);
   }
 
@@ -92,7 +92,7 @@ export class WriteBatches {
    * changes are watched, so that change streams keep the batch's order. `shard` itself is synced if
    * its leader is about to change.
    */
-  turnTo(batch: Batch, shard: number): Promise<void> | undefined {
+  turnTo(batch: StatementBatch, shard: number): Promise<void> | undefined {
     const { parts, links } = this.#host;
     const { lastShard = shard } = batch;
     const syncOn = (each: number, isLast: boolean): void => {
@@ -109,7 +109,7 @@ export class WriteBatches {
    * Records that a statement is about to be sent to `shard`. Throws if the link has changed,
    * because earlier statements may have been lost.
    */
-  use(batch: Batch, shard: number): void {
+  use(batch: StatementBatch, shard: number): void {
     const link = this.#host.links.to(shard);
     if (link !== (batch.links.get(shard) ?? link)) throw lostResponseError();
     if (link !== undefined) batch.links.set(shard, link);
@@ -124,7 +124,7 @@ export class WriteBatches {
     return context;
   }
 
-  async #sync(batch: Batch, shard: number, isLast = false): Promise<void> {
+  async #sync(batch: StatementBatch, shard: number, isLast = false): Promise<void> {
     this.use(batch, shard);
     if (isLast) batch.links.delete(shard);
     await this.#host.traffic.writing("", this.#service.call(shard, "sync", batch.id, isLast));

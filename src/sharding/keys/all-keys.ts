@@ -5,7 +5,7 @@ import type { AllKeysApi, KeysPlace } from "../../engine/keys/all-keys-api.ts";
 import type { KeySlice, ListedKey, Taking } from "../../models/keys/key-levels.ts";
 import { shortened } from "../../models/keys/rows.ts";
 import type { WithCoordinator } from "./routed-keys.ts";
-import { countOver, sliceOver, together } from "./several-keys.ts";
+import { countAcrossShards, sliceAcrossShards, withKeysLocked } from "./several-keys.ts";
 
 const SLICE_KEYS = 256;
 
@@ -21,7 +21,7 @@ export class AllKeys implements AllKeysApi {
     { from, take }: { readonly from: Key; readonly take: (key: ListedKey) => Taking },
   ): Promise<KeySlice> {
     const request = { prefix, from, limit: SLICE_KEYS };
-    const { keys, next } = await this.#run((each) => sliceOver(each, { name }, request));
+    const { keys, next } = await this.#run((each) => sliceAcrossShards(each, { name }, request));
     let level: Key | undefined;
     for (const [scanned, listed] of keys.entries()) {
       if (level !== undefined && listed.key.startsWith(level)) continue;
@@ -49,8 +49,8 @@ export class AllKeys implements AllKeysApi {
 
   async delete(namespace: string, keys: readonly Key[]): Promise<void> {
     await this.#run((coordinator) => {
-      const work = () => countOver(coordinator, "delete", { namespace, keys });
-      return together(coordinator, { namespace, keys, isWrite: true }, work);
+      const work = () => countAcrossShards(coordinator, "delete", { namespace, keys });
+      return withKeysLocked(coordinator, { namespace, keys, isWrite: true }, work);
     });
   }
 }

@@ -6,7 +6,7 @@ import { keyAfterPrefix } from "../../base/key.ts";
 import { orUndefined } from "../../base/or-undefined.ts";
 import { pushElements } from "../../models/keys/lists/lists.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { prefixOf, readRows } from "../transactions/key-rows.ts";
+import { elementsPrefixOfHeader, readRows } from "../transactions/key-rows.ts";
 import { FetchedRows } from "./fetched-rows.ts";
 
 test("FetchedRows completes a long scan in either direction with few fetches", async () => {
@@ -17,7 +17,7 @@ test("FetchedRows completes a long scan in either direction with few fetches", a
   const name = db.context().space.header("k");
   for (const reverse of [false, true]) {
     const scan = (view: ReadView): string[] => {
-      const prefix = must(prefixOf(name, must(view.get(name))));
+      const prefix = must(elementsPrefixOfHeader(name, must(view.get(name))));
       return Array.from(view.range(prefix, keyAfterPrefix(prefix), { reverse }), String);
     };
     const rows = new FetchedRows(tip);

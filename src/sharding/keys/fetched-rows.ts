@@ -12,8 +12,13 @@ import type { Key } from "../../base/key.ts";
 import { ID_BYTES } from "../../models/keys/header.ts";
 import { elementKind, fieldKind, headerKind, keysPrefix } from "../../models/keys/rows.ts";
 import type { RangeOptions, ReadView, Row } from "../../store/base-tree.ts";
-import { answerBytes, prefixOf, READ_AHEAD_BYTES, rowBytes } from "../transactions/key-rows.ts";
-import type { RowAnswer, RowRequest, Span } from "../transactions/key-rows.ts";
+import {
+  rowReplyBytes,
+  elementsPrefixOfHeader,
+  READ_AHEAD_BYTES,
+  rowBytes,
+} from "../transactions/key-rows.ts";
+import type { RowReply, RowRequest, RowSpan } from "../transactions/key-rows.ts";
 
 const FETCHED_BYTES_MAX = 256 * 1024 * 1024;
 const ROW_OVERHEAD_BYTES = 100;
@@ -25,11 +30,11 @@ const missedRange = new Error("The rows of this range are not fetched yet");
 interface Body {
   readonly prefix: Key;
   readonly shard: number;
-  readonly spans: Span[];
+  readonly spans: RowSpan[];
   fetches: number;
 }
 
-export interface Misses {
+export interface MissedRows {
   /** The keys of the header rows that were missed. */
   readonly names: readonly Key[];
   readonly others: readonly (readonly [shard: number, request: RowRequest])[];
@@ -91,7 +96,7 @@ export class FetchedRows implements ReadView {
     return this.#bodies.get(prefix)?.shard;
   }
 
-  takeMisses(): Misses {
+  takeMisses(): MissedRows {
     const names = [...this.#missedNames];
     const others = [...this.#missed].flatMap(([body, requests]) => {
       body.fetches++;
@@ -103,12 +108,12 @@ export class FetchedRows implements ReadView {
   }
 
   /** Adds a shard's reply to the view. Throws TOO_LARGE if the memory limit is exceeded. */
-  add(shard: number, request: RowRequest, answer: RowAnswer): void {
+  add(shard: number, request: RowRequest, answer: RowReply): void {
     const [value, span] = answer;
-    this.count(answerBytes(answer) + (span?.rows.length ?? 0) * ROW_OVERHEAD_BYTES);
+    this.count(rowReplyBytes(answer) + (span?.rows.length ?? 0) * ROW_OVERHEAD_BYTES);
     if (typeof request === "string") {
       this.#values.set(request, value ?? this.#values.get(request));
-      const prefix = value && span && prefixOf(request, value);
+      const prefix = value && span && elementsPrefixOfHeader(request, value);
       if (prefix !== undefined) this.#bodies.set(prefix, { prefix, shard, spans: [], fetches: 0 });
     }
     if (span === undefined) return;
@@ -173,13 +178,13 @@ function readAhead({ fetches }: Body): number {
 }
 
 /** Returns the fetched span in which a scan can continue from `bound`, if any. */
-function spanAt({ spans }: Body, bound: Key, reverse: boolean): Span | undefined {
+function spanAt({ spans }: Body, bound: Key, reverse: boolean): RowSpan | undefined {
   return spans.findLast(({ start, end }) => {
     return reverse ? start < bound && bound <= end : start <= bound && bound < end;
   });
 }
 
-function rowsBefore({ rows }: Span, bound: Key): number {
+function rowsBefore({ rows }: RowSpan, bound: Key): number {
   let low = 0;
   let high = rows.length;
   while (low < high) {

@@ -8,18 +8,18 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { bucketMoved, locksNeeded, topicsBusy } from "../links/own-shard.ts";
-import { readName } from "../transactions/key-rows.ts";
-import type { KeyPlan, TopicNeeds } from "./several-keys.ts";
+import { reasonBucketMoved, reasonLocksNeeded, reasonTopicsChanged } from "../links/own-shard.ts";
+import { parseHeaderRowKey } from "../transactions/key-rows.ts";
+import type { LockPlan, TopicLockRequest } from "./several-keys.ts";
 
-const NARROW_TRIES = 4;
+const TRIES_BEFORE_LOCKING_ALL = 4;
 /**
  * The maximum number of attempts. Even with all locks held, each key that is still moving from its
  * former shard can cause a restart.
  */
 const TRIES_MAX = 1_000;
 
-export class FoundLocks {
+export class DiscoveredLocks {
   /** The keys to lock, by the key of their header row. */
   readonly keys = new Map<Key, Key>();
   /** The namespaces whose ordered maps are used. */
@@ -33,12 +33,12 @@ export class FoundLocks {
   /** Whether the transaction uses documents that may be outside of the meta shard. */
   usesBuckets = false;
   /** The topic locks to wait for, if the transaction changes events. */
-  topics: TopicNeeds | undefined;
+  topics: TopicLockRequest | undefined;
   #tries = 1;
 
-  addTo(plan: KeyPlan): KeyPlan {
-    const isStarving = this.#tries > NARROW_TRIES;
-    for (const [name, key] of this.keys) plan.addKeys(readName(name).namespaceId, [key]);
+  addTo(plan: LockPlan): LockPlan {
+    const isStarving = this.#tries > TRIES_BEFORE_LOCKING_ALL;
+    for (const [name, key] of this.keys) plan.addKeys(parseHeaderRowKey(name).namespaceId, [key]);
     for (const id of this.maps) plan.addEntries(id, "all");
     if (this.usesMeta) plan.addShard(META_SHARD);
     if (this.usesBuckets) plan.addBuckets();
@@ -52,8 +52,12 @@ export class FoundLocks {
     if (!isCronosError(error)) return false;
     const isConflict = error.code === "CONFLICT" && (this.keys.size > 0 || this.usesMeta);
     const { why, isMoving } = error.details;
-    const isOfTopics = error.code === "CONFLICT" || why === topicsBusy || isMoving === true;
+    const isOfTopics =
+      error.code === "CONFLICT" || why === reasonTopicsChanged || isMoving === true;
     if (isOfTopics && this.topics !== undefined) return ++this.#tries <= TRIES_MAX;
-    return (isConflict || why === locksNeeded || why === bucketMoved) && ++this.#tries <= TRIES_MAX;
+    return (
+      (isConflict || why === reasonLocksNeeded || why === reasonBucketMoved) &&
+      ++this.#tries <= TRIES_MAX
+    );
   }
 }

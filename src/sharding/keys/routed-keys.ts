@@ -16,8 +16,8 @@ import { keyOperations } from "../../engine/operations/key-operations.ts";
 import type { KeyOperation } from "../../engine/operations/key-operations.ts";
 import { implement } from "../../engine/operations/operation.ts";
 import type { Run } from "../../engine/operations/operation.ts";
-import type { ListedSlice } from "../transactions/key-operations.ts";
-import { countOver, sliceOver, together } from "./several-keys.ts";
+import type { KeyListSlice } from "../transactions/key-operations.ts";
+import { countAcrossShards, sliceAcrossShards, withKeysLocked } from "./several-keys.ts";
 import type { KeyCalls } from "./several-keys.ts";
 
 const SLICE_KEYS = 256;
@@ -54,9 +54,10 @@ function countKeys(name: "delete" | "exists"): Run<Target> {
   return ({ run, namespace }, args) => {
     return run((coordinator) => {
       const keys = (args as readonly Bytes[]).map(keyOf);
-      const work = () => countOver(coordinator, isWrite ? "delete" : "count", { namespace, keys });
+      const work = () =>
+        countAcrossShards(coordinator, isWrite ? "delete" : "count", { namespace, keys });
       if (new Set(keys.map((key) => coordinator.ownerOf(key))).size <= 1) return work();
-      return together(coordinator, { namespace, keys, isWrite }, work);
+      return withKeysLocked(coordinator, { namespace, keys, isWrite }, work);
     });
   };
 }
@@ -70,8 +71,8 @@ async function* scan(
   const prefix = match === undefined ? "" : globPrefix(match);
   for (let from: Key | undefined = scanStart(options); from !== undefined;) {
     const request = { prefix, from, limit: SLICE_KEYS };
-    const slice: ListedSlice = await run((coordinator) =>
-      sliceOver(coordinator, { name }, request),
+    const slice: KeyListSlice = await run((coordinator) =>
+      sliceAcrossShards(coordinator, { name }, request),
     );
     for (const { key, type } of slice.keys) {
       if (type !== (options.type ?? type)) continue;

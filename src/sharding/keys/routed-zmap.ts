@@ -8,7 +8,7 @@ import { mapOperations } from "../../engine/operations/key-operations.ts";
 import type { KeyOperation } from "../../engine/operations/key-operations.ts";
 import { implement } from "../../engine/operations/operation.ts";
 import type { Coordinator } from "../transactions/coordinator.ts";
-import type { Entries } from "../transactions/lock-names.ts";
+import type { MapEntryKeys } from "../transactions/lock-names.ts";
 import type { WithCoordinator } from "./routed-keys.ts";
 
 export interface MapRouting {
@@ -28,7 +28,7 @@ export const routedZMap = implement<ZMapApi, MapRouting, KeyOperation>(
     return ({ run, namespace }, args) => {
       return run(async (coordinator) => {
         const shard = coordinator.ownerOfMap(namespace);
-        const entries: Entries = reach === "key" ? [keyOf(args[0] as Bytes)] : "all";
+        const entries: MapEntryKeys = reach === "key" ? [keyOf(args[0] as Bytes)] : "all";
         const use = { shard, namespace, keys: [], entries, isWrite: writes(args) };
         return coordinator.operate(use, "callMap", name, args);
       });

@@ -8,16 +8,16 @@ import type { SessionNamespace } from "../../engine/common/session-namespace.ts"
 import { databaseId } from "../../models/namespaces/databases.ts";
 import type { StoredKeyRangeSet } from "../../shard/turns.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
-import type { KeysUse } from "../transactions/coordinator.ts";
+import type { ShardKeyAccess } from "../transactions/coordinator.ts";
 import type { LockRequest } from "../transactions/key-locks.ts";
-import type { ListedSlice, SliceRequest } from "../transactions/key-operations.ts";
-import { stripesOf } from "../transactions/lock-names.ts";
-import type { Entries } from "../transactions/lock-names.ts";
-import { notDone, notRun } from "../links/own-shard.ts";
+import type { KeyListSlice, KeySliceRequest } from "../transactions/key-operations.ts";
+import { lockStripesOf } from "../transactions/lock-names.ts";
+import type { MapEntryKeys } from "../transactions/lock-names.ts";
+import { unknownToAborted, abortToNotRun } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 
 /** The conditions that a transaction which changes events waits for before it is retried. */
-export interface TopicNeeds {
+export interface TopicLockRequest {
   /** The topic locks to claim, by shard. See BeginRequest.names. */
   readonly names: Map<number, StoredKeyRangeSet>;
   /** Resolves when the transaction's topics have stopped moving. */
@@ -25,7 +25,7 @@ export interface TopicNeeds {
 }
 
 /** Collects the keys and ordered map entries that a transaction locks when it begins. */
-export class KeyPlan {
+export class LockPlan {
   isWrite = false;
   readonly #coordinator: Coordinator;
   readonly #map: Placement;
@@ -36,7 +36,7 @@ export class KeyPlan {
   readonly #stripes = new Map<number, Set<Key>>();
   #holdsMeta = false;
   #usesBuckets = false;
-  #topics: TopicNeeds | undefined;
+  #topics: TopicLockRequest | undefined;
 
   constructor(coordinator: Coordinator) {
     this.#coordinator = coordinator;
@@ -61,10 +61,10 @@ export class KeyPlan {
     return this;
   }
 
-  addEntries(namespaceId: number, entries: Entries): void {
+  addEntries(namespaceId: number, entries: MapEntryKeys): void {
     this.addShard(this.#map.ownerOfMap(namespaceId));
     const known = this.#stripes.get(namespaceId) ?? new Set();
-    for (const name of stripesOf(namespaceId, entries)) known.add(name);
+    for (const name of lockStripesOf(namespaceId, entries)) known.add(name);
     this.#stripes.set(namespaceId, known);
   }
 
@@ -82,7 +82,7 @@ export class KeyPlan {
     this.#usesBuckets = true;
   }
 
-  addTopics(needs: TopicNeeds): void {
+  addTopics(needs: TopicLockRequest): void {
     this.#topics = needs;
     for (const shard of this.#map.shards) if (needs.names.has(shard)) this.addShard(shard);
   }
@@ -137,7 +137,7 @@ export class KeyPlan {
       result = await work();
     } catch (error) {
       coordinator.rollback();
-      throw notRun(notDone(error));
+      throw abortToNotRun(unknownToAborted(error));
     }
     await coordinator.end();
     return result;
@@ -154,13 +154,13 @@ export type KeyCalls = Pick<Coordinator, "map" | "ownerOf" | "ownerOfMap" | "ope
  * Runs `work` in a transaction that locks the keys. Stale reads run without one, because replicas
  * have no common snapshot.
  */
-export function together<T>(
+export function withKeysLocked<T>(
   calls: KeyCalls,
-  { namespace, keys, isWrite }: Omit<KeysUse, "shard">,
+  { namespace, keys, isWrite }: Omit<ShardKeyAccess, "shard">,
   work: () => Promise<T>,
 ): Promise<T> {
   if (!(calls instanceof Coordinator)) return work();
-  const plan = new KeyPlan(calls);
+  const plan = new LockPlan(calls);
   const { session } = calls.branch;
   plan.isWrite = isWrite;
   if (keys === undefined) return plan.addAll().atomically(work);
@@ -172,7 +172,7 @@ export function together<T>(
  * Groups the items by shard, calls `part` for each group, and waits for all calls. A failed write
  * over several shards aborts the transaction, because other shards may already have written.
  */
-export async function byOwner<Item, Result>(
+export async function runPerShard<Item, Result>(
   coordinator: KeyCalls,
   { items, keyOf, isWrite }: { items: readonly Item[]; keyOf(item: Item): Key; isWrite: boolean },
   part: (shard: number, items: Item[]) => Promise<Result>,
@@ -186,7 +186,7 @@ export async function byOwner<Item, Result>(
     return { items: own, result: await part(shard, own) };
   });
   return allEnded(parts).catch((error: unknown) => {
-    if (isWrite && groups.size > 1) coordinator.fail(notDone(error));
+    if (isWrite && groups.size > 1) coordinator.fail(unknownToAborted(error));
     throw error;
   });
 }
@@ -195,28 +195,28 @@ export async function byOwner<Item, Result>(
  * Runs DEL or EXISTS on the keys' shards and sums the counts. The caller must provide the
  * transaction.
  */
-export async function countOver(
+export async function countAcrossShards(
   coordinator: KeyCalls,
   name: "delete" | "count",
   { namespace, keys }: { readonly namespace: string; readonly keys: readonly Key[] },
 ): Promise<number> {
   const isWrite = name === "delete";
   const items = { items: keys, keyOf: (key: Key) => key, isWrite };
-  const parts = await byOwner(coordinator, items, (shard, own) => {
+  const parts = await runPerShard(coordinator, items, (shard, own) => {
     return coordinator.operate({ shard, namespace, keys: own, isWrite }, name, own);
   });
   return parts.reduce((sum, { result }) => sum + result, 0);
 }
 
 /** Returns the next slice of keys from all shards, merged in storage order. */
-export async function sliceOver(
+export async function sliceAcrossShards(
   coordinator: KeyCalls,
   { name: namespace }: Pick<SessionNamespace, "name">,
-  request: SliceRequest,
-): Promise<ListedSlice> {
+  request: KeySliceRequest,
+): Promise<KeyListSlice> {
   const { shards, isMoving } = coordinator.map;
   const keys = isMoving ? undefined : [];
-  const read = (): Promise<ListedSlice[]> => {
+  const read = (): Promise<KeyListSlice[]> => {
     const use = { namespace, keys, isWrite: false };
     return Promise.all(
       shards.map((shard) => coordinator.operate({ ...use, shard }, "slice", request)),
@@ -225,7 +225,7 @@ export async function sliceOver(
   // While slots move, lock all shards. Otherwise a key that moves between the reads could be
   // missed.
   const slices = await (isMoving
-    ? together(coordinator, { namespace, keys, isWrite: false }, read)
+    ? withKeysLocked(coordinator, { namespace, keys, isWrite: false }, read)
     : read());
   const [horizon] = slices.flatMap(({ next }) => next ?? []).sort();
   const placed = slices

@@ -22,8 +22,8 @@ import { findHeader } from "../../models/keys/keys.ts";
 import { sleep, within } from "../../ports/sleep.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
-import { KeyPlan } from "./several-keys.ts";
-import { spreadWork } from "./spread-work.ts";
+import { LockPlan } from "./several-keys.ts";
+import { runAcrossShards } from "./spread-work.ts";
 
 /** The longest time that an unanswered offer blocks the later waiters in the queue. */
 const OFFER_MS_MAX = 2_000;
@@ -75,7 +75,7 @@ interface Wait extends WaitingCaller {
   isCancelled: boolean;
 }
 
-export class SpreadWaits {
+export class CrossShardWaits {
   readonly #host: CoordinatorHost;
   readonly #service: LinkService<Calls>;
   /** The active waits by id, in order of arrival. */
@@ -98,7 +98,7 @@ export class SpreadWaits {
     });
     links.onDown((shard) => this.#watchers[shard]?.forEach((watcher) => watcher.cancel()));
     links.onUp((shard) => this.#waits.forEach((wait) => this.#sendWatcher(wait, shard)));
-    routes.onChange(() => this.#waits.forEach((wait) => this.#place(wait)));
+    routes.onChange(() => this.#waits.forEach((wait) => this.#route(wait)));
   }
 
   /**
@@ -114,7 +114,7 @@ export class SpreadWaits {
     });
     if (caller.hasTriedHere) this.#waitHere(wait);
     this.#waits.set(wait.id, wait);
-    this.#place(wait);
+    this.#route(wait);
     const cancel = (): void => {
       wait.isCancelled = true;
       if (!wait.isCommitting) this.#end(wait).resolve(undefined);
@@ -139,7 +139,7 @@ export class SpreadWaits {
    * Registers the wait on the current owners of its keys. Watchers whose keys have not moved keep
    * their queue positions.
    */
-  #place(wait: Wait): void {
+  #route(wait: Wait): void {
     const { routes, links } = this.#host;
     const ownerOf = (key: Key): number => routes.map.ownerOf(keySlot(keyToBytes(key)));
     const {
@@ -223,8 +223,8 @@ export class SpreadWaits {
       return this.#host.links.to(coordinator.ownerOf(key)) !== undefined;
     });
     const keys = [...earlier, offered, ...wait.otherKeys];
-    const plan = (): KeyPlan => {
-      const locked = new KeyPlan(coordinator).addKeys(session.namespace.id, keys);
+    const plan = (): LockPlan => {
+      const locked = new LockPlan(coordinator).addKeys(session.namespace.id, keys);
       locked.isWrite = wait.isWrite;
       return locked;
     };
@@ -241,7 +241,7 @@ export class SpreadWaits {
       }
       return undefined;
     };
-    return spreadWork(coordinator, { plan, session }, async (work) => {
+    return runAcrossShards(coordinator, { plan, session }, async (work) => {
       const result = await work.complete(keys, attempt);
       checkIsWaiting();
       wait.isCommitting = result !== undefined;

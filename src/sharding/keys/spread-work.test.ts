@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { elementKind } from "../../models/keys/rows.ts";
-import { answerBytes } from "../transactions/key-rows.ts";
+import { rowReplyBytes } from "../transactions/key-rows.ts";
 import { FetchedRows } from "./fetched-rows.ts";
 
 const members = Array.from({ length: 5_000 }, (_, n) => String(n).padStart(200, "m"));
@@ -35,7 +35,7 @@ test("a command over shards fetches only the rows of a large key that it needs",
   for (const [command, answer] of cases) {
     mock.resetCalls();
     assert.match(String(await client.call(command)), answer);
-    const bytes = mock.calls.reduce((sum, call) => sum + answerBytes(call.arguments[2]), 0);
+    const bytes = mock.calls.reduce((sum, call) => sum + rowReplyBytes(call.arguments[2]), 0);
     assert.ok(bytes > 0 && bytes < 80_000, `${String(command)} fetched ${bytes} bytes`);
   }
 });

@@ -28,29 +28,34 @@ import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { Operation } from "../../shard/operation.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { locksNeeded, notDone, slotsMoved, voided } from "../links/own-shard.ts";
+import {
+  reasonLocksNeeded,
+  unknownToAborted,
+  reasonSlotsMoved,
+  abortedError,
+} from "../links/own-shard.ts";
 import type { Coordinator } from "../transactions/coordinator.ts";
-import { prefixOf, readName } from "../transactions/key-rows.ts";
+import { elementsPrefixOfHeader, parseHeaderRowKey } from "../transactions/key-rows.ts";
 import type { RowRequest, RowWrite } from "../transactions/key-rows.ts";
-import { Trials } from "../transactions/prepared-writes.ts";
+import { TrialRunner } from "../transactions/prepared-writes.ts";
 import { bodyPrefix, FetchedRows } from "./fetched-rows.ts";
-import { FoundLocks } from "./found-locks.ts";
-import type { KeyPlan } from "./several-keys.ts";
+import { DiscoveredLocks } from "./found-locks.ts";
+import type { LockPlan } from "./several-keys.ts";
 
-const trials = new Trials();
+const trials = new TrialRunner();
 
-export type Outcome<T> = { readonly value: T } | { readonly error: unknown };
+export type AttemptOutcome<T> = { readonly value: T } | { readonly error: unknown };
 
-export function valueOf<T>(outcome: Outcome<T>): T {
+export function unwrapOutcome<T>(outcome: AttemptOutcome<T>): T {
   if ("error" in outcome) throw outcome.error;
   return outcome.value;
 }
 
-export interface SpreadOptions {
+export interface CrossShardOptions {
   /** Returns the keys that are known in advance. It is called again after each restart. */
-  readonly plan: () => KeyPlan;
+  readonly plan: () => LockPlan;
   /** The locks discovered by an enclosing transaction, if the caller handles its restarts. */
-  readonly found?: FoundLocks | undefined;
+  readonly found?: DiscoveredLocks | undefined;
   /** The session that the operations use. Default: the coordinator's. */
   readonly session?: Session;
 }
@@ -59,14 +64,14 @@ export interface SpreadOptions {
  * Calls `run` in the coordinator's open transaction, or else in a new transaction that restarts
  * when it needs more locks.
  */
-export async function spreadWork<T>(
+export async function runAcrossShards<T>(
   coordinator: Coordinator,
-  { plan, found = new FoundLocks(), session = coordinator.branch.session }: SpreadOptions,
-  run: (work: SpreadWork) => Promise<T>,
+  { plan, found = new DiscoveredLocks(), session = coordinator.branch.session }: CrossShardOptions,
+  run: (work: CrossShardWork) => Promise<T>,
 ): Promise<T> {
   const isOwn = !coordinator.isOpen;
   const once = async (): Promise<T> => {
-    const work = new SpreadWork(coordinator, session, found);
+    const work = new CrossShardWork(coordinator, session, found);
     const result = await run(work);
     await work.flush({ isLast: isOwn });
     return result;
@@ -81,8 +86,8 @@ export async function spreadWork<T>(
   }
 }
 
-export class SpreadWork {
-  readonly found: FoundLocks;
+export class CrossShardWork {
+  readonly found: DiscoveredLocks;
   readonly rows: FetchedRows;
   readonly #coordinator: Coordinator;
   readonly #session: Session;
@@ -104,7 +109,7 @@ export class SpreadWork {
    */
   #seed: number;
 
-  constructor(coordinator: Coordinator, session: Session, found: FoundLocks) {
+  constructor(coordinator: Coordinator, session: Session, found: DiscoveredLocks) {
     this.found = found;
     this.rows = new FetchedRows(coordinator.tip);
     this.#coordinator = coordinator;
@@ -135,12 +140,12 @@ export class SpreadWork {
     for (;;) {
       await this.fetch();
       const outcome = this.attempt(operation);
-      if (!this.isGuessing) return valueOf(outcome);
+      if (!this.isGuessing) return unwrapOutcome(outcome);
     }
   }
 
   /** Runs an operation once on the fetched rows. If it throws, its writes are discarded. */
-  attempt<T>(operation: () => T): Outcome<T> {
+  attempt<T>(operation: () => T): AttemptOutcome<T> {
     const fixed = { now: this.#now, random: new SeededRandom(this.#seed) };
     try {
       let value: T | undefined;
@@ -198,7 +203,7 @@ export class SpreadWork {
   /** The shards that may have a key. */
   #locate(name: Key): readonly number[] {
     const { map } = this.#coordinator;
-    const { tail } = readName(name);
+    const { tail } = parseHeaderRowKey(name);
     const key = isLong(tail) ? this.#longKeys.get(tail) : tail;
     if (key === undefined) return map.shards;
     const slot = keySlot(keyToBytes(key));
@@ -212,11 +217,11 @@ export class SpreadWork {
   async #fetchFrom(shard: number, all: readonly RowRequest[]): Promise<void> {
     await this.#coordinator.join(shard);
     for (let requests = all; requests.length > 0;) {
-      const use = { ...this.#use(shard), isWrite: false, further: requests.filter(isName) };
+      const use = { ...this.#use(shard), isWrite: false, further: requests.filter(isHeaderRow) };
       const answers = await this.#coordinator.operate(use, "readRows", requests);
       for (const [at, answer] of answers.entries()) {
         const request = requests[at] as RowRequest;
-        if (isName(request) && answer[0] !== undefined) this.#foundOn(shard, request);
+        if (isHeaderRow(request) && answer[0] !== undefined) this.#foundOn(shard, request);
         this.rows.add(shard, request, answer);
       }
       requests = requests.slice(answers.length);
@@ -231,11 +236,11 @@ export class SpreadWork {
     const owner = this.#owners.get(name) ?? shard;
     this.#owners.set(name, owner);
     if (owner === shard) return;
-    if (this.#coordinator.isLocked) throw voided(locksNeeded);
+    if (this.#coordinator.isLocked) throw abortedError(reasonLocksNeeded);
     // Move the key now for the client's retry. If this fails, the retry reports the error.
     const keys = [must(this.found.keys.get(name))];
-    this.#coordinator.fetch(owner, readName(name).namespaceId, keys).catch(() => {});
-    throw voided(slotsMoved);
+    this.#coordinator.fetch(owner, parseHeaderRowKey(name).namespaceId, keys).catch(() => {});
+    throw abortedError(reasonSlotsMoved);
   }
 
   /**
@@ -245,11 +250,11 @@ export class SpreadWork {
   #placeBodies(tx: Operation): void {
     if (this.isGuessing) return;
     const headers = new Map<Key, Uint8Array>();
-    const put = (row: Key, value: Uint8Array) => void (isName(row) && headers.set(row, value));
+    const put = (row: Key, value: Uint8Array) => void (isHeaderRow(row) && headers.set(row, value));
     tx.peek({ put, delete: () => {}, deleteRange: () => {} });
     for (const [name, header] of headers) {
       if (!this.#owners.has(name)) this.#locate(name);
-      const prefix = prefixOf(name, header);
+      const prefix = elementsPrefixOfHeader(name, header);
       const owner = must(this.#owners.get(name));
       if (prefix === undefined) continue;
       if ((this.#ownerOfRow(prefix) ?? owner) === owner) {
@@ -258,7 +263,7 @@ export class SpreadWork {
       }
       const copy = Buffer.from(header);
       writeCollectionBody(copy, collectionCount(header), this.#session.keys().watcher.newId());
-      const target = must(prefixOf(name, copy));
+      const target = must(elementsPrefixOfHeader(name, copy));
       const end = keyAfterPrefix(prefix);
       this.#owners.set(target, owner);
       const rows = [...tx.range(prefix, end)];
@@ -294,11 +299,13 @@ export class SpreadWork {
     part: (shard: number, item: Item) => Promise<void>,
   ): Promise<void> {
     const parts = Array.from(byShard, ([shard, item]) => part(shard, item));
-    await allEnded(parts).catch((error: unknown) => this.#coordinator.fail(notDone(error)));
+    await allEnded(parts).catch((error: unknown) =>
+      this.#coordinator.fail(unknownToAborted(error)),
+    );
   }
 }
 
-function isName(request: RowRequest): request is Key {
+function isHeaderRow(request: RowRequest): request is Key {
   return typeof request === "string" && request.startsWith(headerKind);
 }
 

@@ -18,12 +18,12 @@ import { within } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
-import type { OwnShard } from "./own-shard.ts";
+import type { LocalShard } from "./own-shard.ts";
 import { logEndKind, readIdentity } from "../../engine/layout/rows.ts";
 import type { Identity } from "../../engine/layout/rows.ts";
 
 /** How long a shutdown waits for the other processes to confirm the report. */
-const TELL_MS_MAX = 2_000;
+const REPORT_MS_MAX = 2_000;
 
 interface LogEnd {
   /**
@@ -34,7 +34,7 @@ interface LogEnd {
   readonly index: number;
 }
 
-export interface OwnLog extends Pick<LogEnd, "since"> {
+export interface LocalLogState extends Pick<LogEnd, "since"> {
   /**
    * The shard that refused this shard, and the log's end at that time. The end is stored because
    * every start appends records, which could eventually hide the gap.
@@ -54,19 +54,19 @@ interface Calls {
   ended(end: LogEnd): void;
 }
 
-export class LogEnds implements LinkHandshake {
+export class LogEndGuard implements LinkHandshake {
   /** Rejects when this shard or a peer turns out to be an older copy. It never resolves. */
   readonly failed: Promise<never>;
   /** The error that is set if this shard itself is the older copy. */
   refusal: CronosError | undefined;
-  readonly #own: OwnShard;
+  readonly #own: LocalShard;
   readonly #service: LinkService<Calls>;
   readonly #warned = new Set<string>();
   /** The last synced log index, which is what this process reports to the other shards. */
   #index = 0;
   #fail: (error: CronosError) => void = () => {};
 
-  constructor(own: OwnShard) {
+  constructor(own: LocalShard) {
     this.#own = own;
     this.failed = new Promise((_, reject) => (this.#fail = reject));
     this.failed.catch(() => {});
@@ -98,12 +98,12 @@ export class LogEnds implements LinkHandshake {
       const end = this.#endFor(other);
       if (end !== undefined) await this.#service.call(other, "ended", end);
     });
-    await within(clock, TELL_MS_MAX, Promise.allSettled(calls));
+    await within(clock, REPORT_MS_MAX, Promise.allSettled(calls));
   }
 
   greeting(other: number): Greeting {
     const isRefused = this.refusal !== undefined;
-    const ends = { own: this.#endFor(other), yours: this.#heardOf(other) };
+    const ends = { own: this.#endFor(other), yours: this.#storedEndOf(other) };
     return { ...ends, identity: this.#identity, isRefused };
   }
 
@@ -112,11 +112,11 @@ export class LogEnds implements LinkHandshake {
     const { identity, own: theirs, yours, isRefused } = greeting as Greeting;
     // A shard with the wrong identity is refused by meta-copy.ts. Its stored positions refer to
     // other logs, so they are not compared.
-    if (areStrangers([links.own, this.#identity], [other, identity])) return true;
+    if (haveIdentityMismatch([links.own, this.#identity], [other, identity])) return true;
     const own = this.#endFor(other);
-    const heard = this.#heardOf(other);
+    const heard = this.#storedEndOf(other);
     if (own !== undefined && yours !== undefined && isBefore(own, yours)) {
-      return this.#refuseOwn(olderCopy([links.own, own], [other, yours]), other, own);
+      return this.#refuseSelf(olderCopy([links.own, own], [other, yours]), other, own);
     }
     if (theirs !== undefined && heard !== undefined && isBefore(theirs, heard)) {
       const error = olderCopy([other, theirs], [links.own, heard]);
@@ -127,7 +127,7 @@ export class LogEnds implements LinkHandshake {
     if (isRefused || this.refusal !== undefined) return false;
     // A new shard must supersede the stored position of a removed shard with the same number.
     const since = own?.since ?? Math.max(shard.now, (yours?.since ?? 0) + 1);
-    if (own === undefined || ownLogIn(shard.tip).refused?.[0] === other) {
+    if (own === undefined || readLocalLogState(shard.tip).refused?.[0] === other) {
       void this.#store(logEndKind, { since });
     }
     if (theirs !== undefined && (heard === undefined || isBefore(heard, theirs))) {
@@ -136,7 +136,7 @@ export class LogEnds implements LinkHandshake {
     return true;
   }
 
-  #refuseOwn(error: CronosError, by: number, { since, index }: LogEnd): false {
+  #refuseSelf(error: CronosError, by: number, { since, index }: LogEnd): false {
     if (this.refusal !== undefined) return false;
     const { links } = this.#own;
     this.refusal = error;
@@ -159,17 +159,17 @@ export class LogEnds implements LinkHandshake {
 
   #endFor(other: number): LogEnd | undefined {
     if (this.#identity === undefined) return undefined;
-    const { since, refused } = ownLogIn(this.#own.shard.tip);
+    const { since, refused } = readLocalLogState(this.#own.shard.tip);
     return { since, index: refused?.[0] === other ? refused[1] : this.#index };
   }
 
-  #heardOf(other: number): LogEnd | undefined {
+  #storedEndOf(other: number): LogEnd | undefined {
     const row = this.#own.shard.tip.get(logEndKind + keyU8(other));
     return row && readJson<LogEnd>(row);
   }
 
   /** Stores a row synchronously, so that it precedes any write that arrives on the new link. */
-  async #store(key: Key, value: LogEnd | OwnLog): Promise<void> {
+  async #store(key: Key, value: LogEnd | LocalLogState): Promise<void> {
     const { shard } = this.#own;
     try {
       shard.run((tx) => {
@@ -183,17 +183,19 @@ export class LogEnds implements LinkHandshake {
   }
 }
 
-export function ownLogIn(view: ReadView): OwnLog {
+export function readLocalLogState(view: ReadView): LocalLogState {
   const row = view.get(logEndKind);
-  return row === undefined ? { since: 0 } : readJson<OwnLog>(row);
+  return row === undefined ? { since: 0 } : readJson<LocalLogState>(row);
 }
 
 /** Makes the other shards accept this shard's log as it is, even if it has lost records. */
 export function acceptLogEnd(tx: Transaction): void {
-  tx.put(logEndKind, jsonValue({ since: Math.max(tx.now, ownLogIn(tx).since + 1) }));
+  tx.put(logEndKind, jsonValue({ since: Math.max(tx.now, readLocalLogState(tx).since + 1) }));
 }
 
-function areStrangers(...both: (readonly [place: number, Identity | undefined])[]): boolean {
+function haveIdentityMismatch(
+  ...both: (readonly [place: number, Identity | undefined])[]
+): boolean {
   const databases = new Set(both.flatMap(([, identity]) => identity?.database ?? []));
   return databases.size > 1 || both.some(([place, own]) => (own?.shard ?? place) !== place);
 }
@@ -202,9 +204,9 @@ function isBefore(a: LogEnd, b: LogEnd): boolean {
   return a.since === b.since ? a.index < b.index : a.since < b.since;
 }
 
-type OfShard = readonly [shard: number, end: LogEnd];
+type ShardLogEnd = readonly [shard: number, end: LogEnd];
 
-function olderCopy([shard, end]: OfShard, [other, heard]: OfShard): CronosError {
+function olderCopy([shard, end]: ShardLogEnd, [other, heard]: ShardLogEnd): CronosError {
   const state =
     end.since === heard.since
       ? `its log ends at record ${end.index}, but shard ${other} has seen record ${heard.index}`

@@ -29,7 +29,7 @@ import type { Limits } from "../../engine/limits/limits.ts";
 import { limitsPrefix } from "../../engine/limits/subjects.ts";
 import { loadedScriptsPrefix } from "../../engine/scripts/script-rows.ts";
 import { withoutQuotas } from "./own-shard.ts";
-import type { OwnShard } from "./own-shard.ts";
+import type { LocalShard } from "./own-shard.ts";
 import {
   identityKey,
   mapKey,
@@ -70,7 +70,7 @@ interface Calls {
   denied(entry: AccessLogEntry): void;
 }
 
-export interface MetaParts {
+export interface MetaCopyParts {
   readonly users: Users;
   readonly limits: Limits;
 }
@@ -86,14 +86,14 @@ export class MetaCopy {
    * date.
    */
   behind: CronosError | undefined;
-  readonly #own: OwnShard;
-  readonly #parts: MetaParts;
+  readonly #own: LocalShard;
+  readonly #parts: MetaCopyParts;
   readonly #service: LinkService<Calls>;
   /** The rows that the meta shard has sent to the other shards. */
   readonly #rows = new Map<Key, Uint8Array>();
   #settle: (error?: unknown) => void = () => {};
 
-  constructor(own: OwnShard, parts: MetaParts) {
+  constructor(own: LocalShard, parts: MetaCopyParts) {
     this.#own = own;
     this.#parts = parts;
     const { links, shard } = own;
@@ -102,8 +102,8 @@ export class MetaCopy {
       this.#settle = (error) => (error === undefined ? resolve() : reject(error));
     });
     this.#service = links.offer<Calls>("meta", {
-      all: (...[, database, rows, given]) => this.#takeAll(database, rows, given),
-      changed: (_from, changes) => this.#take(changes),
+      all: (...[, database, rows, given]) => this.#receiveAll(database, rows, given),
+      changed: (_from, changes) => this.#receive(changes),
       given: (_from, state) => users.follow(state),
       denied: (_from, entry) => users.denials.add(entry),
     });
@@ -166,7 +166,7 @@ export class MetaCopy {
     await Promise.allSettled(calls);
   }
 
-  #takeAll(database: string, rows: readonly Change[], given: AccessState | undefined): void {
+  #receiveAll(database: string, rows: readonly Change[], given: AccessState | undefined): void {
     const { shard, links } = this.#own;
     const identity = { database, shard: links.own };
     const known = readIdentity(shard.tip);
@@ -186,12 +186,12 @@ export class MetaCopy {
     if (known === undefined) changes.set(identityKey, jsonValue(identity));
     this.#parts.users.follow(given);
     this.behind = undefined;
-    this.#take([...changes]);
+    this.#receive([...changes]);
     this.#purgeSoon();
     this.#settle(this.behind);
   }
 
-  #take(changes: readonly Change[]): void {
+  #receive(changes: readonly Change[]): void {
     const { shard, routes, namespaces } = this.#own;
     // One transaction can remove a namespace path and assign it to another namespace.
     const isReplaced = changes.some(([key]) => key.startsWith(childKind) && shard.tip.get(key));

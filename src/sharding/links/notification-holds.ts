@@ -14,7 +14,7 @@ import { createPerShard } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { baseId } from "../../models/namespaces/databases.ts";
 import { within } from "../../ports/sleep.ts";
-import type { OwnShard } from "./own-shard.ts";
+import type { LocalShard } from "./own-shard.ts";
 
 /**
  * The maximum duration of a hold. A client that does not read its replies must not delay other
@@ -35,7 +35,7 @@ export interface HeldKeys {
 }
 
 export class NotificationHolds {
-  readonly #own: OwnShard;
+  readonly #own: LocalShard;
   readonly #service: LinkService<Calls>;
   /** For each held key, a promise that resolves when all holds placed on it so far have ended. */
   readonly #held = new Map<string, Promise<unknown>>();
@@ -51,7 +51,7 @@ export class NotificationHolds {
   readonly #unsupported = new WeakSet<object>();
   #lastId = 0;
 
-  constructor(own: OwnShard) {
+  constructor(own: LocalShard) {
     this.#own = own;
     this.#service = own.links.offer<Calls>("holds", {
       hold: (from, id, names) => this.#hold(from, id, names),

@@ -16,7 +16,7 @@ import type { ZMapWatches } from "../../engine/keys/zmap-watches.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { HeldRows } from "../transactions/held-rows.ts";
 import type { KeyLocks } from "../transactions/key-locks.ts";
-import type { Routes } from "../placement/routes.ts";
+import type { SlotRoutes } from "../placement/routes.ts";
 import type { BackgroundTasks } from "./background-tasks.ts";
 
 /** The services that an open engine provides. */
@@ -31,11 +31,11 @@ export interface ShardParts {
   readonly warn: (message: string) => void;
 }
 
-export interface OwnShard extends ShardParts {
+export interface LocalShard extends ShardParts {
   readonly links: Links;
   readonly locks: KeyLocks;
   readonly held: HeldRows;
-  readonly routes: Routes;
+  readonly routes: SlotRoutes;
   readonly tasks: BackgroundTasks;
 }
 
@@ -73,7 +73,7 @@ export async function executeWithoutQuotas<T>(
  * Returns the CONFLICT error for a transaction that was aborted by an outside event, such as a
  * restart or a move.
  */
-export function voided(reason: string): CronosError {
+export function abortedError(reason: string): CronosError {
   const text = `Transaction not committed: ${reason}. Run it again`;
   return new CronosError("CONFLICT", text, { details: { reason: "void", why: reason } });
 }
@@ -82,13 +82,13 @@ export function voided(reason: string): CronosError {
  * Converts the abort of an implicit transaction into a "not run" error, because its client expects
  * no conflicts. Returns other errors unchanged.
  */
-export function notRun(error: unknown): unknown {
+export function abortToNotRun(error: unknown): unknown {
   const why = isCronosError(error, "CONFLICT") ? error.details["why"] : undefined;
   if (typeof why !== "string") return error;
   return notRunError(`Nothing was done, send it again: ${why}`, { why });
 }
 
-export function isAnswerLost(error: unknown): boolean {
+export function isOutcomeUnknown(error: unknown): boolean {
   return outcomeOf(error) === "unknown";
 }
 
@@ -96,13 +96,13 @@ export function isAnswerLost(error: unknown): boolean {
  * Converts an unknown outcome into an abort. This is valid only before the decision, when a lost
  * reply means that the transaction will not commit.
  */
-export function notDone(error: unknown): unknown {
-  return isAnswerLost(error) ? voided(processGone) : error;
+export function unknownToAborted(error: unknown): unknown {
+  return isOutcomeUnknown(error) ? abortedError(reasonProcessDown) : error;
 }
 
-export const processGone = "a process of the database has ended or does not answer";
-export const slotsMoved = "slots were reassigned to other shards";
-export const namespacesChanged = "namespaces were changed meanwhile";
-export const locksNeeded = "it needs keys that it has not locked";
-export const bucketMoved = "one of its buckets has moved";
-export const topicsBusy = "its topics were changed or moved meanwhile";
+export const reasonProcessDown = "a process of the database has ended or does not answer";
+export const reasonSlotsMoved = "slots were reassigned to other shards";
+export const reasonNamespacesChanged = "namespaces were changed meanwhile";
+export const reasonLocksNeeded = "it needs keys that it has not locked";
+export const reasonBucketMoved = "one of its buckets has moved";
+export const reasonTopicsChanged = "its topics were changed or moved meanwhile";

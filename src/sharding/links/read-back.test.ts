@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { CronosError } from "../../base/errors.ts";
 
-test("ReadBack reads each shard to its end, and reports which shard is corrupt", async (t) => {
+test("ShardVerifier reads each shard to its end, and reports which shard is corrupt", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const { readBack } = all.shards(0);
   const { shard } = all.engine(2).shardParts;

@@ -6,18 +6,18 @@ import type { Key } from "../../base/key.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { readSlice } from "../../engine/admin/read-all-rows.ts";
-import type { OwnShard } from "./own-shard.ts";
+import type { LocalShard } from "./own-shard.ts";
 import { storedShards } from "../../engine/layout/rows.ts";
 
 interface Calls {
   slice(from: Key): Key | undefined;
 }
 
-export class ReadBack {
-  readonly #own: OwnShard;
+export class ShardVerifier {
+  readonly #own: LocalShard;
   readonly #service: LinkService<Calls>;
 
-  constructor(own: OwnShard) {
+  constructor(own: LocalShard) {
     this.#own = own;
     this.#service = own.links.offer<Calls>("rows", {
       slice: (_from, from) => readSlice(own.shard.current, from),

@@ -5,9 +5,9 @@
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Timer } from "../../ports/clock.ts";
-import type { OwnShard } from "./own-shard.ts";
+import type { LocalShard } from "./own-shard.ts";
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 const SILENT_MS_MAX = 5_000;
 
 interface Calls {
@@ -15,19 +15,19 @@ interface Calls {
 }
 
 export class ShardHealth {
-  readonly #own: OwnShard;
+  readonly #own: LocalShard;
   readonly #service: LinkService<Calls>;
   /** The last reply of each shard. `#askedAt` has the start time of each unanswered poll. */
-  readonly #answers = new Map<number, string | undefined>();
+  readonly #replies = new Map<number, string | undefined>();
   readonly #askedAt = new Map<number, number>();
   #timer: Timer | undefined;
 
-  constructor(own: OwnShard) {
+  constructor(own: LocalShard) {
     this.#own = own;
     this.#service = own.links.offer<Calls>("health", {
       notWritable: () => own.shard.cause?.message,
     });
-    if (own.links.own === META_SHARD) this.#look();
+    if (own.links.own === META_SHARD) this.#poll();
   }
 
   /** A description of the first unhealthy shard, if there is one. */
@@ -37,7 +37,7 @@ export class ShardHealth {
       if (links.to(shard) === undefined) return `Shard ${shard} is not running`;
       const silentMs = clock.monotonic() - (this.#askedAt.get(shard) ?? Infinity);
       if (silentMs > SILENT_MS_MAX) return `Shard ${shard} does not answer`;
-      const answer = this.#answers.get(shard);
+      const answer = this.#replies.get(shard);
       if (answer !== undefined) return `Shard ${shard}: ${answer}`;
     }
     return undefined;
@@ -47,14 +47,14 @@ export class ShardHealth {
     this.#timer?.cancel();
   }
 
-  #look(): void {
+  #poll(): void {
     const { links, clock } = this.#own;
-    this.#timer = clock.after(LOOK_MS, () => this.#look());
+    this.#timer = clock.after(POLL_MS, () => this.#poll());
     for (const shard of links.others.filter((each) => !this.#askedAt.has(each))) {
       this.#askedAt.set(shard, clock.monotonic());
       const asked = this.#service.call(shard, "notWritable").catch(() => undefined);
       void asked.then((answer) => {
-        this.#answers.set(shard, answer);
+        this.#replies.set(shard, answer);
         this.#askedAt.delete(shard);
       });
     }

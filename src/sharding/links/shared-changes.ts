@@ -16,7 +16,7 @@ interface Calls {
   allChanged(): void;
 }
 
-export class SharedChanges implements OtherTrackers {
+export class SharedKeyTracking implements OtherTrackers {
   readonly #links: Links;
   readonly #tracking: KeyTracking;
   readonly #branches: Branches;

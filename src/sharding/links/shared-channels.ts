@@ -19,7 +19,7 @@ interface Calls {
   message(message: PubSubMessage): void;
 }
 
-interface StandIns {
+interface ProxySubscribers {
   readonly kind: SubscriptionKind;
   readonly name: string;
   readonly all: Subscriber[];
@@ -29,11 +29,11 @@ export class SharedChannels {
   readonly #pubsub: PubSub;
   readonly #service: LinkService<Calls>;
   /** The proxy subscribers, by process and then by kind and name. */
-  readonly #standIns: Map<string, StandIns>[];
+  readonly #proxies: Map<string, ProxySubscribers>[];
 
   constructor(links: Links, pubsub: PubSub) {
     this.#pubsub = pubsub;
-    this.#standIns = createPerShard(() => new Map());
+    this.#proxies = createPerShard(() => new Map());
     this.#service = links.offer<Calls>("channels", {
       subscribed: (...[from, kind, name, change]) => this.#count(from, { kind, name }, change),
       message: (_from, message) => {
@@ -52,14 +52,14 @@ export class SharedChannels {
       }
     });
     links.onDown((other) => {
-      for (const each of this.#standIns[other]?.values() ?? []) {
+      for (const each of this.#proxies[other]?.values() ?? []) {
         this.#count(other, each, -each.all.length);
       }
     });
   }
 
-  #count(from: number, { kind, name }: Omit<StandIns, "all">, change: number): void {
-    const known = this.#standIns[from];
+  #count(from: number, { kind, name }: Omit<ProxySubscribers, "all">, change: number): void {
+    const known = this.#proxies[from];
     const { all } = known?.get(`${kind} ${name}`) ?? { all: [] as Subscriber[] };
     for (let left = change; left > 0; left--) {
       // Only the first proxy forwards a message. The remote process delivers it to all its

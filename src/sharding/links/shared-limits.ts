@@ -10,26 +10,26 @@ import type { LimitName } from "../../engine/limits/limit-names.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
 import type { Rate } from "../../engine/limits/rate.ts";
 import type { Subject } from "../../engine/limits/subject.ts";
-import type { OwnShard } from "./own-shard.ts";
+import type { LocalShard } from "./own-shard.ts";
 
-const TELL_MS = 100;
+const REPORT_MS = 100;
 
 type Held = Subject["elsewhere"];
 type Counts = readonly (readonly [LimitName, number])[];
 
 /** The usage report for one subject. `taken` and `refused` count from the previous report. */
-interface Use extends Held {
+interface UsageReport extends Held {
   readonly subject: string;
   readonly taken: Counts;
   readonly refused: Counts;
 }
 
 interface Calls {
-  used(uses: readonly Use[]): void;
+  used(uses: readonly UsageReport[]): void;
 }
 
 export class SharedLimits {
-  readonly #own: OwnShard;
+  readonly #own: LocalShard;
   readonly #limits: Limits;
   readonly #service: LinkService<Calls>;
   /**
@@ -38,44 +38,46 @@ export class SharedLimits {
    */
   readonly #taken = new WeakMap<Rate, number>();
   readonly #refused = new WeakMap<Subject, Map<LimitName, number>>();
-  #told = new WeakMap<Subject, Held>();
+  #reported = new WeakMap<Subject, Held>();
   /** The last reported usage of the other processes, by process and subject. */
   readonly #held: Map<string, Held>[];
-  #isPlanned = false;
+  #isScheduled = false;
 
-  constructor(own: OwnShard, limits: Limits) {
+  constructor(own: LocalShard, limits: Limits) {
     this.#own = own;
     this.#limits = limits;
     const { links } = own;
     this.#held = createPerShard(() => new Map());
-    this.#service = links.offer<Calls>("limits", { used: (from, uses) => this.#hear(from, uses) });
-    links.onUp(() => void (this.#told = new WeakMap()));
+    this.#service = links.offer<Calls>("limits", {
+      used: (from, uses) => this.#receive(from, uses),
+    });
+    links.onUp(() => void (this.#reported = new WeakMap()));
     links.onDown((other) => {
       const held = this.#held[other];
       for (const [name, each] of held ?? []) held?.set(name, { ...each, connections: 0 });
-      this.#hear(other, []);
+      this.#receive(other, []);
     });
     // Moves bypass storage accounting, so measure again when a move has finished.
     own.routes.onChange(() => void (own.routes.map.isMoving || limits.measureAgain()));
     limits.onChange(() => {
-      this.#told = new WeakMap();
-      this.#plan();
+      this.#reported = new WeakMap();
+      this.#scheduleReport();
     });
-    this.#plan();
+    this.#scheduleReport();
   }
 
-  #plan(): void {
-    if (this.#isPlanned || !this.#limits.isOn || this.#own.links.isClosed) return;
-    this.#isPlanned = true;
-    this.#own.clock.after(TELL_MS, () => {
-      this.#isPlanned = false;
-      if (!this.#own.links.isClosed) this.#tell();
-      this.#plan();
+  #scheduleReport(): void {
+    if (this.#isScheduled || !this.#limits.isOn || this.#own.links.isClosed) return;
+    this.#isScheduled = true;
+    this.#own.clock.after(REPORT_MS, () => {
+      this.#isScheduled = false;
+      if (!this.#own.links.isClosed) this.#report();
+      this.#scheduleReport();
     });
   }
 
-  #tell(): void {
-    const uses: Use[] = [];
+  #report(): void {
+    const uses: UsageReport[] = [];
     for (const subject of this.#limits.subjects) {
       const storageBytes = this.#limits.storedHere(subject);
       const pendingEvents = this.#limits.pendingHere(subject);
@@ -89,17 +91,17 @@ export class SharedLimits {
       const refused = [...subject.refused].map(([limit, count]) => {
         return [limit, count - (before?.get(limit) ?? 0)] as const;
       });
-      const isSame = isDeepStrictEqual(this.#told.get(subject), held);
+      const isSame = isDeepStrictEqual(this.#reported.get(subject), held);
       if (isSame && [...taken, ...refused].every(([, count]) => count === 0)) continue;
       this.#refused.set(subject, new Map(subject.refused));
-      this.#told.set(subject, held);
+      this.#reported.set(subject, held);
       uses.push({ subject: nameOf(subject), ...held, taken, refused });
     }
     if (uses.length === 0) return;
     for (const other of this.#own.links.others) this.#service.tell(other, "used", uses);
   }
 
-  #hear(from: number, uses: readonly Use[]): void {
+  #receive(from: number, uses: readonly UsageReport[]): void {
     const now = this.#own.clock.monotonic();
     const byName = new Map(uses.map((use) => [use.subject, use]));
     for (const use of uses) this.#held[from]?.set(use.subject, use);

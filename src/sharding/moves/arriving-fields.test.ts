@@ -4,9 +4,9 @@ import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { keyToBytes } from "../../base/key.ts";
 import { arrivingKind } from "../../engine/layout/rows.ts";
 import { findKeysFaults } from "../../models/keys/check-keys.ts";
-import { arrivingPrefixes } from "./arriving-fields.ts";
+import { incomingElementPrefixes } from "./arriving-fields.ts";
 
-test("arrivingPrefixes() keeps a repair from removing the rows of a key that moves", async () => {
+test("incomingElementPrefixes() keeps a repair from removing the rows of a key that moves", async () => {
   const { run, shard } = await keysFixture();
   run((tx, { space, watcher }) => {
     const prefix = space.elements + watcher.newId();
@@ -16,5 +16,5 @@ test("arrivingPrefixes() keeps a repair from removing the rows of a key that mov
     for (const each of [prefix, space.hashFields("hash")]) tx.put(`${each}row`, Buffer.alloc(1));
   });
   assert.equal([...findKeysFaults(shard.tip)].length, 2);
-  assert.deepEqual([...findKeysFaults(shard.tip, arrivingPrefixes(shard.tip))], []);
+  assert.deepEqual([...findKeysFaults(shard.tip, incomingElementPrefixes(shard.tip))], []);
 });

@@ -11,8 +11,8 @@ import { fieldKind, headerKind } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Branch } from "../transactions/branch.ts";
-import { voided, withoutQuotas } from "../links/own-shard.ts";
-import type { OwnShard } from "../links/own-shard.ts";
+import { abortedError, withoutQuotas } from "../links/own-shard.ts";
+import type { LocalShard } from "../links/own-shard.ts";
 import { arrivingKind, rowsOf } from "../../engine/layout/rows.ts";
 
 interface Arriving {
@@ -21,8 +21,8 @@ interface Arriving {
   readonly prefix?: Key | undefined;
 }
 
-export class ArrivingFields {
-  readonly #own: OwnShard;
+export class IncomingElements {
+  readonly #own: LocalShard;
   /** The key whose elements each branch is receiving. */
   readonly #begun = new WeakMap<Branch, Key>();
 
@@ -30,7 +30,7 @@ export class ArrivingFields {
    * Removes incomplete copies. Prepared transactions must already have their locks, because one of
    * them may contain the header.
    */
-  constructor(own: OwnShard) {
+  constructor(own: LocalShard) {
     this.#own = own;
     for (const [name] of rowsOf(own.shard.tip, arrivingKind)) this.#removeIfLeft(name);
   }
@@ -42,7 +42,7 @@ export class ArrivingFields {
     const { shard } = this.#own;
     await shard.room();
     const store = (tx: Transaction): void => {
-      if (tx.get(name) !== undefined) throw voided("the key has arrived already");
+      if (tx.get(name) !== undefined) throw abortedError("the key has arrived already");
       tx.put(arrivingKind + name, keyToBytes(prefix));
       for (const [tail, value] of rows) tx.put(prefix + tail, value);
     };
@@ -84,7 +84,7 @@ export class ArrivingFields {
 }
 
 /** Returns the prefixes of the element rows whose headers have not arrived yet. */
-export function arrivingPrefixes(view: ReadView): Key[] {
+export function incomingElementPrefixes(view: ReadView): Key[] {
   return Array.from(view.range(arrivingKind, keyAfterPrefix(arrivingKind)), ([row, mark]) => {
     return keyFromBytes(mark) || fieldsOf(row.slice(arrivingKind.length));
   });

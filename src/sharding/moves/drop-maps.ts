@@ -25,7 +25,7 @@ export async function dropMaps(
   const step = (tx: Transaction, start: Key): Key | undefined => {
     let from = start;
     for (let left = STEP_MAPS; left > 0; left--) {
-      const id = firstMap(shard.tip, from);
+      const id = firstNamespaceWithMap(shard.tip, from);
       if (id === undefined) return undefined;
       const space = new ZSpace(id);
       if (isDropped(id)) tx.deleteRange(space.start, space.end);
@@ -43,7 +43,7 @@ export async function dropMaps(
 /** Deletes the ordered maps of purged namespaces. Namespace ids are never reused. */
 export async function dropPurgedMaps(parts: Parts): Promise<void> {
   const { tip } = parts.shard;
-  if (firstMap(tip) === undefined) return;
+  if (firstNamespaceWithMap(tip) === undefined) return;
   const known = new Set(rowsOf(tip, childKind).map(([, row]) => decodeNamespace(row).id));
   const nextId = nextNamespaceId(tip);
   // The purge could still be rolled back until it is durable.
@@ -53,7 +53,10 @@ export async function dropPurgedMaps(parts: Parts): Promise<void> {
 }
 
 /** The id of the first namespace whose map has a row here. */
-export function firstMap(view: ReadView, from: Key = mapOperations.start): number | undefined {
+export function firstNamespaceWithMap(
+  view: ReadView,
+  from: Key = mapOperations.start,
+): number | undefined {
   const [first] = view.range(from, mapOperations.end, { limit: 1 });
   return first && mapOfRow(first[0]);
 }

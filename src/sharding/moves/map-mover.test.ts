@@ -5,7 +5,7 @@ import { clientIn, createMaps, entryCounts, stamping } from "../../../test/suppo
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";
 import { versionOfStamp } from "../../shard/stamps.ts";
-import { spreadOver } from "../placement/plan.ts";
+import { withShardCount } from "../placement/plan.ts";
 import { mapKey, planKey } from "../../engine/layout/rows.ts";
 
 const ENTRIES = 3_000;
@@ -58,7 +58,7 @@ for (const killed of [0, 2]) {
 test("the copy for an abandoned plan is removed", async (t) => {
   const all = await filled(t);
   await untilCopying(all);
-  await all.shards(0).balancer.change((plan) => spreadOver(plan, 1));
+  await all.shards(0).balancer.change((plan) => withShardCount(plan, 1));
   await all.restart(0);
   await all.spreadOver(1);
   assert.deepEqual(entryCounts(all), [ENTRIES, 0, 0, 0]);

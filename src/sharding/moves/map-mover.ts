@@ -18,10 +18,10 @@ import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
 import { mapOfRow, mapOperations, ZSpace } from "../../models/zmap/rows.ts";
 import { dropMaps } from "./drop-maps.ts";
 import { RowMover } from "./row-mover.ts";
-import type { Copy } from "./row-mover.ts";
+import type { IncomingCopy } from "./row-mover.ts";
 import type { MovingRows } from "./row-sender.ts";
-import { executeWithoutQuotas, notDone, notRun } from "../links/own-shard.ts";
-import type { OwnShard } from "../links/own-shard.ts";
+import { executeWithoutQuotas, unknownToAborted, abortToNotRun } from "../links/own-shard.ts";
+import type { LocalShard } from "../links/own-shard.ts";
 import { Placement } from "../../engine/layout/placement.ts";
 import type { StoredPlacement } from "../../engine/layout/placement.ts";
 import { aheadKey, arrivedKind, placementIn } from "../../engine/layout/rows.ts";
@@ -36,8 +36,8 @@ interface Calls {
   sweep(version: number): void;
 }
 
-export class MapMover {
-  readonly #own: OwnShard;
+export class OrderedMapMover {
+  readonly #own: LocalShard;
   readonly #service: LinkService<Calls>;
   /**
    * Transfers the rows. With each piece, the source sends a stamp that is later than all its
@@ -51,13 +51,13 @@ export class MapMover {
    */
   #jobs = 0;
 
-  constructor(own: OwnShard) {
+  constructor(own: LocalShard) {
     this.#own = own;
     const { links, routes, zmapWatches } = own;
     this.#rows = new RowMover<StoredPlacement, Uint8Array>(own, {
       name: "map rows",
       interrupted,
-      rowsOf: (next, owner) => mapRows(moving(new Placement(next), links.own, owner)),
+      rowsOf: (next, owner) => movingMapRows(moving(new Placement(next), links.own, owner)),
       stateOf: () => own.shard.stamps.next(),
       lastWrite: async ({ version }) => {
         await routes.reached(version);
@@ -141,7 +141,9 @@ export class MapMover {
   fetch(namespaceId: number): Promise<void> | undefined {
     const source = this.#own.routes.map.sourceOfMap(namespaceId);
     if (source === undefined || !this.awaited.includes(source)) return undefined;
-    return this.#arrival(source).catch((error: unknown) => Promise.reject(notRun(notDone(error))));
+    return this.#arrival(source).catch((error: unknown) =>
+      Promise.reject(abortToNotRun(unknownToAborted(error))),
+    );
   }
 
   #arrival(source: number): Promise<void> {
@@ -181,7 +183,11 @@ export class MapMover {
     }
   }
 
-  #begin(source: number, next: Placement, check: () => void): Promise<Copy<StoredPlacement>> {
+  #begin(
+    source: number,
+    next: Placement,
+    check: () => void,
+  ): Promise<IncomingCopy<StoredPlacement>> {
     // A copy first deletes the local rows of the incoming maps, which would destroy the source's
     // data.
     assert(source !== this.#own.links.own, "A shard must not copy ordered maps from itself");
@@ -212,7 +218,7 @@ function moving(next: Placement, source: number, owner: number): (namespaceId: n
   return (id) => next.sourceOfMap(id) === source && next.ownerOfMap(id) === owner;
 }
 
-export function mapRows(isMoving: (namespaceId: number) => boolean): MovingRows {
+export function movingMapRows(isMoving: (namespaceId: number) => boolean): MovingRows {
   return {
     ranges: [[mapOperations.start, mapOperations.end]],
     pieceRows: PIECE_ROWS,

@@ -16,7 +16,7 @@ async function withLargeHash(t: TestContext) {
   return { all, client, rows };
 }
 
-test("Mover moves a large hash in steps, with its expiry and without notifications", async (t) => {
+test("KeyMover moves a large hash in steps, with its expiry and without notifications", async (t) => {
   const { all, client, rows } = await withLargeHash(t);
   await all.until(
     client.pipeline("CONFIG SET notify-keyspace-events KEAn", "HELLO 3", "PSUBSCRIBE *"),

@@ -18,10 +18,10 @@ import type { FieldRow, KeyCopy } from "../../models/keys/key-copies.ts";
 import { elementsPrefix } from "../../models/keys/key-types.ts";
 import { fieldKind, headerKind, Keyspace } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { ArrivingFields } from "./arriving-fields.ts";
+import type { IncomingElements } from "./arriving-fields.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
-import { notDone, notRun } from "../links/own-shard.ts";
+import { unknownToAborted, abortToNotRun } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 
 /** The maximum number of keys in one move transaction. Clients that use these keys wait for it. */
@@ -30,23 +30,27 @@ const STEP_BYTES = 1024 * 1024;
 /** The number of rows that a drain scans before it yields to the event loop. */
 const SCAN_ROWS = 1024;
 
-type PlacedKey = readonly [namespaceId: number, key: Key];
+type NamespacedKey = readonly [namespaceId: number, key: Key];
 
 /** A key and its contents. `isAhead` means that its elements were already sent separately. */
-type Moved = readonly [PlacedKey, copy: KeyCopy, isAhead: boolean];
+type Moved = readonly [NamespacedKey, copy: KeyCopy, isAhead: boolean];
 
 interface Calls {
-  handOver(keys: readonly PlacedKey[], version: number): void;
+  handOver(keys: readonly NamespacedKey[], version: number): void;
   drain(version: number): void;
-  fields(client: number, key: PlacedKey, ...rows: [rows: readonly FieldRow[], prefix?: Key]): void;
+  fields(
+    client: number,
+    key: NamespacedKey,
+    ...rows: [rows: readonly FieldRow[], prefix?: Key]
+  ): void;
   take(client: number, moved: readonly Moved[]): void;
 }
 
-export class Mover {
+export class KeyMover {
   readonly #host: CoordinatorHost;
   readonly #service: LinkService<Calls>;
 
-  constructor(host: CoordinatorHost, arriving: ArrivingFields) {
+  constructor(host: CoordinatorHost, arriving: IncomingElements) {
     this.#host = host;
     const { links, routes, branches } = host;
     this.#service = links.offer<Calls>("mover", {
@@ -83,7 +87,7 @@ export class Mover {
       links,
     } = this.#host;
     if (!map.isMoving) return undefined;
-    const bySource = new Map<number, PlacedKey[]>();
+    const bySource = new Map<number, NamespacedKey[]>();
     for (const key of keys) {
       const source = map.sourceOf(keySlot(keyToBytes(key)));
       if (source === undefined || shard.tip.get(nameOf([namespaceId, key])) !== undefined) continue;
@@ -97,7 +101,7 @@ export class Mover {
     });
     return Promise.all(calls).then(
       () => {},
-      (error: unknown) => Promise.reject(notRun(notDone(error))),
+      (error: unknown) => Promise.reject(abortToNotRun(unknownToAborted(error))),
     );
   }
 
@@ -115,7 +119,7 @@ export class Mover {
     for (let from: Key | undefined = headerKind; from !== undefined;) {
       routes.check(version);
       const { map } = routes;
-      const byOwner = new Map<number, PlacedKey[]>();
+      const byOwner = new Map<number, NamespacedKey[]>();
       const start: Key = from;
       from = undefined;
       let bytes = 0;
@@ -136,7 +140,7 @@ export class Mover {
     await shard.tipDurable();
   }
 
-  async #handOver(all: readonly PlacedKey[], owner: number, map: Placement): Promise<void> {
+  async #handOver(all: readonly NamespacedKey[], owner: number, map: Placement): Promise<void> {
     const { shard, locks } = this.#host;
     const keys = all.filter((key) => {
       const name = nameOf(key);
@@ -152,7 +156,7 @@ export class Mover {
    * Returns the leading keys that fit into one transaction. A key above the limit moves alone, so
    * that no other key waits for it.
    */
-  #nextStep(keys: readonly PlacedKey[]): readonly PlacedKey[] {
+  #nextStep(keys: readonly NamespacedKey[]): readonly NamespacedKey[] {
     const { tip } = this.#host.shard;
     let room = STEP_BYTES / 2;
     const count = keys.findIndex(([namespaceId, key]) => {
@@ -169,7 +173,7 @@ export class Mover {
   }
 
   /** Moves as many of the keys as fit into one transaction, and returns how many it has handled. */
-  async #move(keys: readonly PlacedKey[], owner: number, map: Placement): Promise<number> {
+  async #move(keys: readonly NamespacedKey[], owner: number, map: Placement): Promise<number> {
     const { links, shard, openSession } = this.#host;
     assert(owner !== links.own, "A key must move to another shard");
     const coordinator = new Coordinator(this.#host, openSession());
@@ -212,7 +216,7 @@ export class Mover {
    */
   async #copy(
     { coordinator, owner }: { readonly coordinator: Coordinator; readonly owner: number },
-    placed: PlacedKey,
+    placed: NamespacedKey,
     header: Uint8Array,
   ): Promise<Moved> {
     const { tip } = this.#host.shard;
@@ -231,13 +235,13 @@ export class Mover {
     return [placed, { header: copy.header, fields: [] }, true];
   }
 
-  #replace(tx: Transaction, [namespaceId, key]: PlacedKey, copy: KeyCopy | undefined): void {
+  #replace(tx: Transaction, [namespaceId, key]: NamespacedKey, copy: KeyCopy | undefined): void {
     const { clock, keys: watcher } = this.#host;
     replaceKey(tx, { space: new Keyspace(namespaceId), now: clock.now(), watcher }, { key, copy });
   }
 }
 
-function nameOf([namespaceId, key]: PlacedKey): Key {
+function nameOf([namespaceId, key]: NamespacedKey): Key {
   return new Keyspace(namespaceId).header(key);
 }
 

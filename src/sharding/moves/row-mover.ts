@@ -13,9 +13,9 @@ import type { CronosError } from "../../base/errors.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { executeWithoutQuotas } from "../links/own-shard.ts";
-import type { OwnShard } from "../links/own-shard.ts";
-import { applyPiece, RowSender } from "./row-sender.ts";
-import type { CopyProgress, MovingRows, Piece } from "./row-sender.ts";
+import type { LocalShard } from "../links/own-shard.ts";
+import { applyCopyPiece, RowSender } from "./row-sender.ts";
+import type { CopyProgress, MovingRows, CopyPiece } from "./row-sender.ts";
 
 /**
  * Describes to RowMover how a model's rows move. `What` selects the data to move. `State` is extra
@@ -34,15 +34,15 @@ export interface MovingModel<What, State> {
    * Stores a piece on the target, if its rows must be transformed. By default they are stored
    * unchanged.
    */
-  apply?(tx: Transaction, piece: Piece, copy: Copy<What>): void;
+  apply?(tx: Transaction, piece: CopyPiece, copy: IncomingCopy<What>): void;
   /** Stores `state` on the target, in the same operation as the piece. */
   store?(tx: Transaction, state: State): void;
   /** Updates the model's in-memory state on the target, once the piece is durable. */
-  rebuild?(piece: Piece, state: State): void;
+  rebuild?(piece: CopyPiece, state: State): void;
 }
 
 /** The target's state of a copy in progress. */
-export interface Copy<What> {
+export interface IncomingCopy<What> {
   readonly source: number;
   readonly what: What;
   /** Steps run one after another, because pieces must be stored in order. */
@@ -56,7 +56,7 @@ interface PullOptions {
 }
 
 /** The source's state of a copy in progress. */
-interface Outgoing<What> {
+interface OutgoingCopy<What> {
   readonly what: What;
   readonly sender: RowSender;
   lastIndex?: number;
@@ -64,19 +64,19 @@ interface Outgoing<What> {
 
 interface Calls<What, State> {
   begin(what: What): void;
-  piece(isFinal: boolean): { readonly piece: Piece; readonly state: State };
+  piece(isFinal: boolean): { readonly piece: CopyPiece; readonly state: State };
 }
 
-type Parts = Pick<OwnShard, "shard" | "links">;
+type Parts = Pick<LocalShard, "shard" | "links">;
 
 export class RowMover<What, State> {
   readonly #shard: Parts["shard"];
   readonly #model: MovingModel<What, State>;
   readonly #service: LinkService<Calls<What, State>>;
   /** The copies that this shard is sending, by target shard. */
-  readonly #outgoing = new Map<number, Outgoing<What>>();
+  readonly #outgoing = new Map<number, OutgoingCopy<What>>();
   /** The copies that this shard is receiving, by source shard. */
-  readonly #incoming = new Map<number, Copy<What>>();
+  readonly #incoming = new Map<number, IncomingCopy<What>>();
 
   constructor({ shard, links }: Parts, model: MovingModel<What, State>) {
     this.#shard = shard;
@@ -93,7 +93,7 @@ export class RowMover<What, State> {
   }
 
   /** The copy from a source that can be continued, if there is one. */
-  copyFrom(source: number): Copy<What> | undefined {
+  copyFrom(source: number): IncomingCopy<What> | undefined {
     return this.#incoming.get(source);
   }
 
@@ -105,7 +105,7 @@ export class RowMover<What, State> {
     source: number,
     what: What,
     clear: (check: () => void) => Promise<void>,
-  ): Promise<Copy<What>> {
+  ): Promise<IncomingCopy<What>> {
     const copy = { source, what, lastStep: Promise.resolve() };
     this.#incoming.set(source, copy);
     await this.#step(copy, async (check) => {
@@ -117,14 +117,17 @@ export class RowMover<What, State> {
   }
 
   /** Resolves when the next piece is durable on this shard. */
-  pull(copy: Copy<What>, options: PullOptions): Promise<CopyProgress & { readonly state: State }> {
+  pull(
+    copy: IncomingCopy<What>,
+    options: PullOptions,
+  ): Promise<CopyProgress & { readonly state: State }> {
     return this.#step(copy, async (check) => {
       options.check?.();
       const { piece, state } = await this.#service.call(copy.source, "piece", options.isFinal);
       await executeWithoutQuotas(this.#shard, (tx) => {
         check();
         options.check?.();
-        (this.#model.apply ?? applyPiece)(tx, piece, copy);
+        (this.#model.apply ?? applyCopyPiece)(tx, piece, copy);
         this.#model.store?.(tx, state);
       });
       this.#model.rebuild?.(piece, state);
@@ -138,7 +141,7 @@ export class RowMover<What, State> {
     for (const target of this.#outgoing.keys()) this.#stopSending(target);
   }
 
-  #step<T>(copy: Copy<What>, work: (check: () => void) => Promise<T>): Promise<T> {
+  #step<T>(copy: IncomingCopy<What>, work: (check: () => void) => Promise<T>): Promise<T> {
     const isCurrent = (): boolean => this.#incoming.get(copy.source) === copy;
     const check = (): void => {
       if (!isCurrent()) throw this.#model.interrupted();
@@ -152,7 +155,7 @@ export class RowMover<What, State> {
     return done;
   }
 
-  async #piece(target: number, isFinal: boolean): Promise<{ piece: Piece; state: State }> {
+  async #piece(target: number, isFinal: boolean): Promise<{ piece: CopyPiece; state: State }> {
     const outgoing = this.#outgoing.get(target);
     if (outgoing === undefined) throw this.#model.interrupted();
     if (isFinal && outgoing.lastIndex === undefined) {

@@ -61,14 +61,14 @@ export interface CopyProgress {
 
 type PieceRow = readonly [key: Key, value: Uint8Array | undefined];
 
-export interface Piece extends CopyProgress {
+export interface CopyPiece extends CopyProgress {
   /** The ranges to delete before `rows` are written. */
   readonly deleted: readonly KeyRange[];
   /** A row without a value is deleted. */
   readonly rows: readonly PieceRow[];
 }
 
-export function applyPiece(tx: Transaction, { deleted, rows }: Piece): void {
+export function applyCopyPiece(tx: Transaction, { deleted, rows }: CopyPiece): void {
   for (const [start, end] of deleted) tx.deleteRange(start, end);
   for (const [key, value] of rows) {
     if (value === undefined) tx.delete(key);
@@ -106,7 +106,7 @@ export class RowSender {
    * Returns the next piece, reading the log at most up to the durable record `until`. Throws
    * OUT_OF_RANGE if the log has been trimmed too far.
    */
-  async next(until: number): Promise<Piece> {
+  async next(until: number): Promise<CopyPiece> {
     assert(until <= this.#shard.durableIndex, "Only durable records may be copied");
     if (this.#changed.size + this.#deleted.length < CHANGES_MAX) await this.#readLog(until);
     const deleted = this.#deleted.splice(0, this.#moving.pieceRows);

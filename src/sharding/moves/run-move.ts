@@ -5,7 +5,7 @@
  *   begin ─▶ copy and follow ─▶ hold calls ─▶ switch ─▶ drop the source's rows
  *     └─────────────┴───────────────┴─ on failure ────▶ drop the copy
  */
-import type { OwnShard } from "../links/own-shard.ts";
+import type { LocalShard } from "../links/own-shard.ts";
 
 /** The parts of a move that depend on the model. `Placed` describes the new owner. */
 export interface MoveSteps<Placed> {
@@ -25,7 +25,7 @@ export interface MoveSteps<Placed> {
 }
 
 export async function runMove<Placed>(
-  own: Pick<OwnShard, "tasks">,
+  own: Pick<LocalShard, "tasks">,
   steps: MoveSteps<Placed>,
 ): Promise<void> {
   try {

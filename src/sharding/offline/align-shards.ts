@@ -31,7 +31,10 @@ import type { StoppedShard } from "./stopped-shards.ts";
 /** The timeout for closing the connections, in case a server hangs. */
 const CLOSE_MS_MAX = 250;
 
-export interface AlignParts extends Pick<DetachOptions, "disk" | "clock" | "memtableBytesMax"> {
+export interface AlignShardsParts extends Pick<
+  DetachOptions,
+  "disk" | "clock" | "memtableBytesMax"
+> {
   readonly connect: (shard: number) => Promise<OwnConnection>;
   /**
    * The total timeout for reading from the NATS servers. If it is omitted, the wait lasts as long
@@ -48,7 +51,7 @@ type Connected = StoppedShard & OwnConnection;
  */
 export async function alignShards(
   shards: readonly StoppedShard[],
-  parts: AlignParts,
+  parts: AlignShardsParts,
 ): Promise<ShutdownPosition[]> {
   const { disk, clock, connect } = parts;
   for (const { path } of shards) {
@@ -70,7 +73,10 @@ export async function alignShards(
  * Finds the cut without writing anything, so that a failure here preserves a previously recorded
  * cut.
  */
-async function findCut(shards: readonly Connected[], { clock }: AlignParts): Promise<number[]> {
+async function findCut(
+  shards: readonly Connected[],
+  { clock }: AlignShardsParts,
+): Promise<number[]> {
   const logs = shards.map(({ path, base, state, log, logMadeAt }) => {
     const isOwn = state === undefined ? base.appliedIndex === 0 : isSameLog(logMadeAt, state.log);
     if (!isOwn) throw otherLog(path);
@@ -87,7 +93,7 @@ async function findCut(shards: readonly Connected[], { clock }: AlignParts): Pro
 async function reachCut(
   shards: readonly Connected[],
   cut: readonly number[],
-  parts: AlignParts & { readonly inTime: InTime },
+  parts: AlignShardsParts & { readonly inTime: InTime },
 ): Promise<ShutdownPosition[]> {
   const { disk } = parts;
   const meta = must(shards[META_SHARD]);
@@ -111,7 +117,7 @@ async function reachCut(
   return all;
 }
 
-function deadline({ clock, patienceMs }: AlignParts): InTime {
+function deadline({ clock, patienceMs }: AlignShardsParts): InTime {
   if (patienceMs === undefined) return (answer) => answer;
   const end = clock.monotonic() + patienceMs;
   return async (answer) => {

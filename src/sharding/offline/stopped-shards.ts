@@ -9,7 +9,7 @@ import { lacksShard } from "../../engine/open/leave-cluster.ts";
 import type { DetachOptions } from "../../engine/open/leave-cluster.ts";
 import { furtherShards, shardDirectory } from "../../engine/layout/directories.ts";
 
-export type StoppedParts = Pick<DetachOptions, "disk" | "clock" | "openStore" | "warn">;
+export type StoppedShardsParts = Pick<DetachOptions, "disk" | "clock" | "openStore" | "warn">;
 
 export interface StoppedShard {
   readonly path: string;
@@ -26,7 +26,7 @@ export interface StoppedShard {
  */
 export async function withStoppedShards(
   dataDir: string,
-  { disk, clock, openStore, warn }: StoppedParts,
+  { disk, clock, openStore, warn }: StoppedShardsParts,
   work: (shards: readonly StoppedShard[]) => Promise<void>,
 ): Promise<void> {
   const alive = clock.keepAlive();

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { LoadBalancer, ROUND_MS } from "./load-balancer.ts";
+import { LoadBalancer, BALANCER_ROUND_MS } from "./load-balancer.ts";
 
-/** Each unit has its own UnitKind, and starts on shard 0. Shard 3 is down. */
+/** Each unit has its own LoadUnitKind, and starts on shard 0. Shard 3 is down. */
 function balanced(loads: readonly number[], failing?: number) {
   const clock = new SimulatedClock();
   const linkTo = (shard: number) => (shard === 3 ? undefined : {});
@@ -20,7 +20,7 @@ function balanced(loads: readonly number[], failing?: number) {
       countOn: (shard) => Number(shards[at] === shard),
     });
   }
-  return { balancer, shards, round: () => clock.advance(ROUND_MS) };
+  return { balancer, shards, round: () => clock.advance(BALANCER_ROUND_MS) };
 }
 
 test("LoadBalancer moves one unit in each round, and only while it is on", async () => {

@@ -1,13 +1,13 @@
 /**
  * Chooses the shard for each new topic or bucket (a *unit*), and moves busy units by the rule in
- * next-move.ts. It runs on the meta shard and stores nothing: each `UnitKind` knows where its units
- * are, and moves them.
+ * next-move.ts. It runs on the meta shard and stores nothing: each `LoadUnitKind` knows where its
+ * units are, and moves them.
  */
 import type { Links } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import { LOAD_GAP_MIN, loadsOf, nextMove } from "./next-move.ts";
-import type { Unit } from "./next-move.ts";
+import { LOAD_GAP_MIN, loadsByShard, nextMove } from "./next-move.ts";
+import type { LoadUnit } from "./next-move.ts";
 
 /**
  * "on" places new topics and buckets and moves busy ones. "new" only places new ones. With "off"
@@ -16,12 +16,12 @@ import type { Unit } from "./next-move.ts";
 export const balancerModes = ["on", "new", "off"] as const;
 export type BalancerMode = (typeof balancerModes)[number];
 
-export const ROUND_MS = 10_000;
+export const BALANCER_ROUND_MS = 10_000;
 
 /** A kind of data that the balancer places: topics or buckets. */
-export interface UnitKind {
+export interface LoadUnitKind {
   /** The units that were used since the last call, which was `seconds` ago. */
-  measure(seconds: number): Promise<readonly Unit[]> | readonly Unit[];
+  measure(seconds: number): Promise<readonly LoadUnit[]> | readonly LoadUnit[];
   /** The number of units on a shard, used or not. */
   countOn(shard: number): number;
 }
@@ -37,7 +37,7 @@ export class LoadBalancer {
   /** Returns the configured mode, which a configuration reload can change. */
   mode: () => BalancerMode = () => "on";
   readonly #parts: LoadBalancerParts;
-  readonly #kinds: UnitKind[] = [];
+  readonly #kinds: LoadUnitKind[] = [];
   /** The load of each shard in the last round. */
   #loads: ReadonlyMap<number, number> = new Map();
   /** The ids of the units whose move has failed. They are skipped until no other move is left. */
@@ -50,7 +50,7 @@ export class LoadBalancer {
     this.#measuredAt = parts.clock.monotonic();
   }
 
-  register(kind: UnitKind): void {
+  register(kind: LoadUnitKind): void {
     this.#kinds.push(kind);
     this.#timer ??= this.#nextRound();
   }
@@ -89,7 +89,7 @@ export class LoadBalancer {
   }
 
   #nextRound(): Timer {
-    return this.#parts.clock.after(ROUND_MS, () => void this.#round());
+    return this.#parts.clock.after(BALANCER_ROUND_MS, () => void this.#round());
   }
 
   async #round(): Promise<void> {
@@ -97,20 +97,20 @@ export class LoadBalancer {
     // A shard that does not answer would look idle, so the round is skipped.
     const units = await this.#measure().catch(() => undefined);
     if (units !== undefined && !links.isClosed) {
-      this.#loads = loadsOf(units);
+      this.#loads = loadsByShard(units);
       if (this.#modeInForce === "on") await this.#moveOne(units);
     }
     if (!links.isClosed) this.#timer = this.#nextRound();
   }
 
-  async #measure(): Promise<Unit[]> {
+  async #measure(): Promise<LoadUnit[]> {
     const now = this.#parts.clock.monotonic();
     const seconds = (now - this.#measuredAt) / 1_000;
     this.#measuredAt = now;
     return (await Promise.all(this.#kinds.map(async (kind) => kind.measure(seconds)))).flat();
   }
 
-  async #moveOne(units: readonly Unit[]): Promise<void> {
+  async #moveOne(units: readonly LoadUnit[]): Promise<void> {
     const next = nextMove(units, this.#targets, this.#failed);
     if (next === undefined) return this.#failed.clear();
     await next.unit.move(next.to).catch(() => this.#failed.add(next.unit.id));

@@ -13,14 +13,14 @@ import type {
   ShardProcess,
 } from "../../engine/parts/shard-locations.ts";
 import { placementOf } from "../../models/documents/placement.ts";
-import type { OwnShard } from "../links/own-shard.ts";
-import { shardOf } from "../topics/topic-place.ts";
-import type { SpreadTopics } from "../topics/spread-topics.ts";
+import type { LocalShard } from "../links/own-shard.ts";
+import { shardOfPartition } from "../topics/topic-place.ts";
+import type { ShardedTopics } from "../topics/spread-topics.ts";
 
-export interface LocatorParts extends OwnShard, Pick<ShardLocator, "checkCurrent"> {
+export interface LocatorParts extends LocalShard, Pick<ShardLocator, "checkCurrent"> {
   readonly self: ShardProcess;
   readonly documents: Documents;
-  readonly topics: SpreadTopics;
+  readonly topics: ShardedTopics;
 }
 
 export function shardLocator(parts: LocatorParts): ShardLocator {
@@ -56,7 +56,7 @@ function ownerOf(parts: LocatorParts, [kind, namespace, name]: Located): number 
     return other === undefined ? first : NO_OWNER;
   }
   const topic = topics.places.find(id, name);
-  return topic === undefined || topic.homes !== undefined ? NO_OWNER : shardOf(topic);
+  return topic === undefined || topic.homes !== undefined ? NO_OWNER : shardOfPartition(topic);
 }
 
 function layoutOf(parts: LocatorParts, [kind, namespace, name]: Located): BucketLayout | undefined {

@@ -15,7 +15,7 @@ const GAP_SHARE_MIN = 1 / 4;
 const FIT = { min: 1 / 50, max: 2 / 3 } as const;
 
 /** The part of a topic or bucket that is on one shard. */
-export interface Unit {
+export interface LoadUnit {
   /** An id that is unique among topics and buckets, such as "topic 7". */
   readonly id: string;
   readonly shard: number;
@@ -27,10 +27,10 @@ export interface Unit {
   /**
    * Returns a part of the unit that has about this load and can move separately, if there is one.
    */
-  part?(load: number): Unit | undefined;
+  part?(load: number): LoadUnit | undefined;
 }
 
-export function loadsOf(units: readonly Unit[]): Map<number, number> {
+export function loadsByShard(units: readonly LoadUnit[]): Map<number, number> {
   const loads = new Map<number, number>();
   for (const { shard, load } of units) loads.set(shard, (loads.get(shard) ?? 0) + load);
   return loads;
@@ -41,11 +41,11 @@ export function loadsOf(units: readonly Unit[]): Map<number, number> {
  * the ids of units that must not move.
  */
 export function nextMove(
-  units: readonly Unit[],
+  units: readonly LoadUnit[],
   targets: readonly number[],
   skipped: ReadonlySet<string> = new Set(),
-): { readonly unit: Unit; readonly to: number } | undefined {
-  const loads = loadsOf(units);
+): { readonly unit: LoadUnit; readonly to: number } | undefined {
+  const loads = loadsByShard(units);
   const loadOf = (shard: number): number => loads.get(shard) ?? 0;
   const [to] = targets.toSorted((a, b) => loadOf(a) - loadOf(b));
   if (to === undefined) return undefined;
@@ -53,7 +53,7 @@ export function nextMove(
   for (const [from, load] of [...loads].sort((a, b) => b[1] - a[1])) {
     const gap = load - loadOf(to);
     if (gap < Math.max(LOAD_GAP_MIN, load * GAP_SHARE_MIN)) break;
-    const fits = (unit: Unit): boolean => {
+    const fits = (unit: LoadUnit): boolean => {
       return unit.load >= gap * FIT.min && unit.load <= gap * FIT.max && unit.mayMove();
     };
     const own = busiestFirst.filter(({ shard }) => shard === from);

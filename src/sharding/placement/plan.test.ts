@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SlotMap } from "../../cluster/slot-map.ts";
-import { addShards, drainShard, moveSlots, rebalance, spreadOver } from "./plan.ts";
-import type { Plan } from "./plan.ts";
+import { addShards, drainShard, moveSlots, rebalance, withShardCount } from "./plan.ts";
+import type { ShardPlan } from "./plan.ts";
 
-const one: Plan = { map: new SlotMap(), kept: 1, drained: [], pinned: [] };
+const one: ShardPlan = { map: new SlotMap(), kept: 1, drained: [], pinned: [] };
 
-test("spreadOver() keeps uneven slot shares if the count is unchanged; rebalance() does not", () => {
+test("withShardCount() keeps uneven slot shares if the count is unchanged; rebalance() does not", () => {
   const split = moveSlots(one, [0, 99], 1);
-  assert.equal(spreadOver(split, 2), split);
+  assert.equal(withShardCount(split, 2), split);
   assert.equal(rebalance(split).map.slotCountOf(1), 8192);
-  assert.deepEqual(spreadOver(split, 1).map.owners, [0]);
+  assert.deepEqual(withShardCount(split, 1).map.owners, [0]);
 });
 
 test("addShards() first uses the numbers of drained shards", () => {

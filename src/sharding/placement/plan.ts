@@ -11,7 +11,7 @@ import { readJson } from "../../models/events/topics/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { mapIn, mapKey, planKey, storedShards } from "../../engine/layout/rows.ts";
 
-export interface Plan extends ReplicaAssignment {
+export interface ShardPlan extends ReplicaAssignment {
   /** The intended owner of each slot. This map never has slots in transit. */
   readonly map: SlotMap;
   /**
@@ -25,10 +25,10 @@ export interface Plan extends ReplicaAssignment {
   readonly pinned: readonly (readonly [shard: number, node: string])[];
 }
 
-type StoredPlan = Omit<Plan, "map"> & { readonly map: StoredSlotMap };
+type StoredPlan = Omit<ShardPlan, "map"> & { readonly map: StoredSlotMap };
 
 /** Returns the stored plan, or a plan that keeps the current slot map if none is stored. */
-export function planIn(view: ReadView): Plan {
+export function readShardPlan(view: ReadView): ShardPlan {
   const row = view.get(planKey);
   const stored = row && readJson<StoredPlan>(row);
   if (stored !== undefined) return { ...stored, map: new SlotMap(stored.map) };
@@ -37,7 +37,7 @@ export function planIn(view: ReadView): Plan {
 
 /** Returns the number of shards that must run. */
 export function processesNeeded(view: ReadView): number {
-  const { map, kept } = planIn(view);
+  const { map, kept } = readShardPlan(view);
   return Math.max(map.shards.length, kept, storedShards(view));
 }
 
@@ -45,7 +45,7 @@ export function processesNeeded(view: ReadView): number {
  * Returns a plan that divides the slots evenly among `count` shards. If that many shards already
  * own slots, the plan is unchanged.
  */
-export function spreadOver(plan: Plan, count: number): Plan {
+export function withShardCount(plan: ShardPlan, count: number): ShardPlan {
   const isSo = plan.map.shards.length === count && plan.map.owners.length === count;
   return isSo ? plan : { ...plan, map: plan.map.evenlyOver(shardNumbers(count)) };
 }
@@ -54,18 +54,18 @@ export function spreadOver(plan: Plan, count: number): Plan {
  * Removes the cluster settings from the plan of a database that was detached or restored from a
  * cluster, so that drained shards can be removed.
  */
-export function withoutCluster(plan: Plan): Plan {
+export function withoutCluster(plan: ShardPlan): ShardPlan {
   const isAlone = plan.kept === 1 && plan.replicas === undefined;
   return isAlone ? plan : { map: plan.map, kept: 1, drained: [], pinned: [] };
 }
 
-export function withReplicas(plan: Plan, count: ReplicaCount): Plan {
+export function withReplicas(plan: ShardPlan, count: ReplicaCount): ShardPlan {
   if (count !== "all") return { ...plan, replicas: count };
   return { ...plan, replicas: undefined, holders: undefined };
 }
 
 /** Returns a plan in which `count` more shards own slots. Drained shards are reused first. */
-export function addShards(plan: Plan, count: number): Plan {
+export function addShards(plan: ShardPlan, count: number): ShardPlan {
   const { owners } = plan.map;
   const free = shardNumbers(SHARDS_MAX).filter((shard) => !owners.includes(shard));
   if (count > free.length) {
@@ -75,7 +75,7 @@ export function addShards(plan: Plan, count: number): Plan {
   return { ...plan, map: plan.map.evenlyOver(all) };
 }
 
-export function drainShard(plan: Plan, shard: number): Plan {
+export function drainShard(plan: ShardPlan, shard: number): ShardPlan {
   const { owners } = plan.map;
   const others = owners.filter((each) => each !== shard);
   if (others.length === owners.length) {
@@ -89,7 +89,11 @@ export function drainShard(plan: Plan, shard: number): Plan {
  * Returns a plan that assigns a range of slots to `shard`, which may be the next unused shard
  * number.
  */
-export function moveSlots(plan: Plan, slots: readonly [number, number], shard: number): Plan {
+export function moveSlots(
+  plan: ShardPlan,
+  slots: readonly [number, number],
+  shard: number,
+): ShardPlan {
   const [first, last] = slots;
   if (first > last || last >= SLOTS) {
     throw refused(`Slots must be first-last, from 0 to ${SLOTS - 1}: got ${first}-${last}`);
@@ -100,7 +104,7 @@ export function moveSlots(plan: Plan, slots: readonly [number, number], shard: n
   return { ...plan, map: plan.map.giving(slots, shard) };
 }
 
-export function rebalance(plan: Plan): Plan {
+export function rebalance(plan: ShardPlan): ShardPlan {
   return { ...plan, map: plan.map.evenlyOver(plan.map.owners), pinned: [] };
 }
 

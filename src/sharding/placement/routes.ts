@@ -20,15 +20,16 @@ const HOLD_MS_MAX = 2_000;
  */
 const BEHIND_MS_MAX = 10_000;
 
-export const outdatedMap = "Slots were reassigned to other shards: nothing was done, send it again";
+export const outdatedMapMessage =
+  "Slots were reassigned to other shards: nothing was done, send it again";
 
-export class Routes {
+export class SlotRoutes {
   map: Placement;
   /** The promise that new key commands must await, while there is a hold. */
   held: Promise<void> | undefined;
   readonly #clock: Clock;
   readonly #listeners = new Set<() => void>();
-  #onTheirWay = 0;
+  #inFlight = 0;
   readonly #drained: (() => void)[] = [];
 
   constructor(map: Placement, clock: Clock) {
@@ -38,11 +39,11 @@ export class Routes {
 
   /** Counts a routed command as in flight. The caller must call leave() when it has finished. */
   enter(): void {
-    this.#onTheirWay++;
+    this.#inFlight++;
   }
 
   readonly leave = (): void => {
-    if (--this.#onTheirWay > 0 || this.#drained.length === 0) return;
+    if (--this.#inFlight > 0 || this.#drained.length === 0) return;
     for (const done of this.#drained.splice(0)) done();
   };
 
@@ -80,7 +81,7 @@ export class Routes {
   }
 
   async #drain(): Promise<void> {
-    if (this.#onTheirWay === 0) return;
+    if (this.#inFlight === 0) return;
     await within(this.#clock, DRAIN_MS_MAX, new Promise<void>((done) => this.#drained.push(done)));
   }
 
@@ -124,7 +125,7 @@ export class Routes {
 
 /** The refusal of a request that was routed by another version of the slot map. */
 export function outdatedMapError(): CronosError {
-  return notRunError(outdatedMap, { isMapOutdated: true });
+  return notRunError(outdatedMapMessage, { isMapOutdated: true });
 }
 
 export function isMapOutdated(error: unknown): boolean {

@@ -64,7 +64,7 @@ export interface HeldBody {
   readonly id: number;
 }
 
-export interface DirectParts {
+export interface DirectWritesParts {
   readonly links: Links;
   readonly shard: Shard;
   readonly clock: Clock;
@@ -75,18 +75,18 @@ export interface DirectParts {
 }
 
 export class DirectWrites {
-  readonly #parts: DirectParts;
+  readonly #parts: DirectWritesParts;
   readonly #service: LinkService<Calls>;
   /**
    * The ids of the databases whose last locally parsed body had no new series and no unusual lines.
    */
-  readonly #calm = new Set<number>();
+  readonly #stableDatabases = new Set<number>();
   /** The number of bodies that each process is parsing. */
   readonly #load: number[] = [];
   readonly #held = new Map<number, Uint8Array>();
   #lastHeld = 0;
 
-  constructor(parts: DirectParts) {
+  constructor(parts: DirectWritesParts) {
     const reader = new BodyReader(parts);
     this.#parts = parts;
     this.#service = parts.links.offer<Calls>("lines", {
@@ -107,19 +107,19 @@ export class DirectWrites {
     const { database, report } = source;
     const isPlain = source.bytes.length >= DIRECT_BYTES_MIN && source.isForeign !== true;
     if (!isPlain || !this.#mayBypass(source)) return writeHere();
-    if (this.#calm.has(database.id) && (await this.#writeElsewhere(source))) return;
-    this.#calm.delete(database.id);
+    if (this.#stableDatabases.has(database.id) && (await this.#writeElsewhere(source))) return;
+    this.#stableDatabases.delete(database.id);
     await writeHere();
     if (report.linesSeen + report.newSeries > 0) return;
-    this.#calm.add(database.id);
-    await this.#teach(source);
+    this.#stableDatabases.add(database.id);
+    await this.#broadcastSeries(source);
   }
 
   /** Writes a body whose bytes another process holds. Returns false if nothing was stored. */
   async writeHeld(source: LineSource, held: HeldBody): Promise<boolean> {
-    const isCalm = this.#mayBypass(source) && this.#calm.has(source.database.id);
+    const isCalm = this.#mayBypass(source) && this.#stableDatabases.has(source.database.id);
     if (isCalm && (await this.#writeElsewhere(source, held))) return true;
-    if (isCalm) this.#calm.delete(source.database.id);
+    if (isCalm) this.#stableDatabases.delete(source.database.id);
     return false;
   }
 
@@ -172,7 +172,7 @@ export class DirectWrites {
     }, META_SHARD);
   }
 
-  async #teach(source: LineSource): Promise<void> {
+  async #broadcastSeries(source: LineSource): Promise<void> {
     const { writer, shard, spread } = this.#parts;
     const lesson = writer.lessonOf(source);
     const { generation } = writer;
@@ -188,12 +188,12 @@ export class DirectWrites {
  * one.
  */
 class BodyReader {
-  readonly #parts: DirectParts;
+  readonly #parts: DirectWritesParts;
   readonly #batch = new BatchBuilder();
   #known: { readonly generation: string; readonly lines: KnownLines } | undefined;
   #map = new SlotMap();
 
-  constructor(parts: DirectParts) {
+  constructor(parts: DirectWritesParts) {
     this.#parts = parts;
     parts.links.onDown((shard) => {
       // A restarted meta shard reuses generation numbers, so the cache must be cleared.

@@ -12,7 +12,7 @@ import type { SeriesWriteService, WriteLines } from "../../engine/series/results
 import { DIRECT_BYTES_MIN } from "./direct-writes.ts";
 import type { DirectWrites } from "./direct-writes.ts";
 
-export interface WriteRights {
+export interface WritePermissions {
   readonly users: Users;
   readonly access: SeriesAccess;
 }
@@ -43,21 +43,21 @@ interface Calls {
   offer(sender: Sender, request: WriteLines, heldId: number): Written | undefined;
 }
 
-interface PassedParts {
+interface ForwardedWritesParts {
   readonly links: Links;
   readonly writes: SeriesWriteService;
   readonly direct: DirectWrites;
-  readonly rights: WriteRights;
+  readonly rights: WritePermissions;
 }
 
 const noLines = new Uint8Array(0);
 
-export class PassedWrites {
-  readonly #parts: PassedParts;
+export class ForwardedWrites {
+  readonly #parts: ForwardedWritesParts;
   readonly #service: LinkService<Calls>;
   readonly #running = new Set<Promise<unknown>>();
 
-  constructor(parts: PassedParts) {
+  constructor(parts: ForwardedWritesParts) {
     const { links, writes, direct } = parts;
     this.#parts = parts;
     this.#service = links.offer<Calls>("passed writes", {

@@ -25,7 +25,7 @@ import { seriesSlot } from "../../engine/series/points/point-calls.ts";
 /** The maximum number of series in one piece of the copy. */
 const PIECE_SERIES = 1_024;
 
-interface Copied {
+interface CopyTask {
   readonly source: number;
   readonly measurement: Measurement;
   readonly policy: RetentionPolicy;
@@ -115,7 +115,7 @@ export class PointMover {
     }
   }
 
-  async #copy(what: Copied): Promise<void> {
+  async #copy(what: CopyTask): Promise<void> {
     const { spread, index } = this.#models;
     let ids: Uint32Array = new Uint32Array();
     let generation = -1;
@@ -128,7 +128,7 @@ export class PointMover {
         generation = index.generation;
       }
       // The move may end during a copy for a DELETE; the source gets no new points after that.
-      if (ids.length === 0 || !this.#isThere(what) || !spread.map.isMoving) return false;
+      if (ids.length === 0 || !this.#policyExists(what) || !spread.map.isMoving) return false;
       const seriesIds = ids.subarray(0, PIECE_SERIES);
       const reached = await this.#copyPiece(what, seriesIds, ids[0] === next ? from : TIME_MIN);
       ids = ids.subarray(reached.done);
@@ -140,7 +140,11 @@ export class PointMover {
     while (await (what.only === undefined ? spread.alone.run(inTurn) : inTurn()));
   }
 
-  async #copyPiece({ source, measurement, policy }: Copied, seriesIds: Uint32Array, from: bigint) {
+  async #copyPiece(
+    { source, measurement, policy }: CopyTask,
+    seriesIds: Uint32Array,
+    from: bigint,
+  ) {
     const { spread } = this.#models;
     const service = await spread.reach();
     const of = { policy, measurementId: measurement.id, fields: measurement.fields.length };
@@ -173,14 +177,14 @@ export class PointMover {
     });
   }
 
-  #movingIds({ measurement, source, only }: Copied): Uint32Array {
+  #movingIds({ measurement, source, only }: CopyTask): Uint32Array {
     const { index, spread } = this.#models;
     const all = index.seriesOf(this.#shard.tip, measurement.id);
     const wanted = only === undefined ? all : intersectIds(all, only);
     return wanted.filter((seriesId) => spread.map.sourceOf(seriesSlot(seriesId)) === source);
   }
 
-  #isThere({ measurement, policy }: Copied): boolean {
+  #policyExists({ measurement, policy }: CopyTask): boolean {
     const { catalog } = this.#models;
     const { policies = [] } = catalog.databaseById(measurement.databaseId) ?? {};
     return policies.some(({ id }) => id === policy.id);

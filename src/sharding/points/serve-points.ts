@@ -34,7 +34,7 @@ import { seriesSlot } from "../../engine/series/points/point-calls.ts";
  */
 const WAITS_MAX = 64;
 
-export interface PointParts {
+export interface PointServiceParts {
   readonly links: Links;
   readonly shard: Shard;
   readonly clock: Clock;
@@ -50,7 +50,7 @@ interface OpenView {
   readonly abort: AbortController;
 }
 
-export function servePoints(parts: PointParts): LinkService<PointCalls> {
+export function servePoints(parts: PointServiceParts): LinkService<PointCalls> {
   const { links, shard, models } = parts;
   const { own } = models;
   const views = new OpenViews(parts);
@@ -91,7 +91,7 @@ export function servePoints(parts: PointParts): LinkService<PointCalls> {
  * Applies outbox deliveries in order. Like store(), it returns promises that resolve when the
  * writes are durable.
  */
-async function apply(deliveries: readonly Delivery[], end: Key, parts: PointParts) {
+async function apply(deliveries: readonly Delivery[], end: Key, parts: PointServiceParts) {
   const { shard, models } = parts;
   const applied = (): Key => {
     const key = keyFromBytes(shard.tip.get(deliveredKey) ?? new Uint8Array());
@@ -121,14 +121,14 @@ async function apply(deliveries: readonly Delivery[], end: Key, parts: PointPart
   return durable;
 }
 
-async function store(batches: readonly WriteBatch[], parts: PointParts) {
+async function store(batches: readonly WriteBatch[], parts: PointServiceParts) {
   const written = [];
   for (const batch of batches) written.push(await run((tx) => write(tx, batch, parts), parts));
   return written.map(({ durable }) => durable);
 }
 
 /** Waits for backpressure to clear, and runs the operation in that same tick. */
-async function run(operation: (tx: Transaction) => void, { shard, models }: PointParts) {
+async function run(operation: (tx: Transaction) => void, { shard, models }: PointServiceParts) {
   for (let waits = 0; waits < WAITS_MAX; waits++) {
     const room = shard.room() ?? models.own.room();
     if (room === undefined) break;
@@ -141,7 +141,7 @@ async function run(operation: (tx: Transaction) => void, { shard, models }: Poin
   return { durable };
 }
 
-function write(tx: Transaction, batch: WriteBatch, { links, models }: PointParts): void {
+function write(tx: Transaction, batch: WriteBatch, { links, models }: PointServiceParts): void {
   if (links.own === META_SHARD) noteBrought(tx);
   models.own.write(tx, batch);
 }
@@ -155,7 +155,7 @@ function exported(request: ExportRequest, { storage }: SeriesModels): ExportedPi
   }
 }
 
-async function keepOnly(map: SlotMap, { links, shard, models: { own } }: PointParts) {
+async function keepOnly(map: SlotMap, { links, shard, models: { own } }: PointServiceParts) {
   // Seal the heads first, because seriesIn() only searches blocks.
   await own.seal();
   const others = new Map<number, Uint32Array>();
@@ -184,10 +184,10 @@ function pointsOf(removals: readonly Removal[]): SinglePoints {
 
 /** The storage views that the meta shard has opened on this shard for its queries. */
 class OpenViews {
-  readonly #parts: PointParts;
+  readonly #parts: PointServiceParts;
   readonly #open = new Map<number, OpenView>();
 
-  constructor(parts: PointParts) {
+  constructor(parts: PointServiceParts) {
     this.#parts = parts;
     parts.links.onDown((shard) => {
       if (shard === META_SHARD) for (const view of this.#open.keys()) this.release(view);

@@ -3,18 +3,18 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { SeriesWriteService } from "../../engine/series/results/write-service.ts";
 import type { FeedBypass } from "../../engine/series/standing/feed-bypass.ts";
 import { DirectWrites } from "./direct-writes.ts";
-import { PassedWrites } from "./passed-writes.ts";
-import type { WriteRights } from "./passed-writes.ts";
+import { ForwardedWrites } from "./passed-writes.ts";
+import type { WritePermissions } from "./passed-writes.ts";
 import { servePoints } from "./serve-points.ts";
-import type { PointParts } from "./serve-points.ts";
+import type { PointServiceParts } from "./serve-points.ts";
 
-export interface SeriesParts extends Pick<PointParts, "shard" | "models" | "memory"> {
+export interface SeriesParts extends Pick<PointServiceParts, "shard" | "models" | "memory"> {
   readonly writes: SeriesWriteService;
   readonly bypass: FeedBypass;
-  readonly rights: WriteRights;
+  readonly rights: WritePermissions;
 }
 
-export function shareSeries(parts: PointParts & SeriesParts): PassedWrites {
+export function shareSeries(parts: PointServiceParts & SeriesParts): ForwardedWrites {
   const { links, writes, models } = parts;
   const { spread } = models;
   const service = servePoints(parts);
@@ -23,5 +23,5 @@ export function shareSeries(parts: PointParts & SeriesParts): PassedWrites {
     spread.link({ links, service });
     writes.elsewhere = (source, writeHere) => direct.write(source, writeHere);
   }
-  return new PassedWrites({ ...parts, direct });
+  return new ForwardedWrites({ ...parts, direct });
 }

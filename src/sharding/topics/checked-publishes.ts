@@ -16,28 +16,28 @@ import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import { eventsOf, joinShares, sharesOf } from "./publish-call.ts";
-import type { PublishCall, Receipt } from "./publish-call.ts";
+import { eventsOfPublish, mergePublishParts, splitPublish } from "./publish-call.ts";
+import type { PublishCall, AnyPublishReceipt } from "./publish-call.ts";
 import { packIds } from "./part-calls.ts";
-import type { PartCalls } from "./part-calls.ts";
-import type { SharedPlaces } from "./shared-places.ts";
+import type { TopicPartCalls } from "./part-calls.ts";
+import type { TopicLocations } from "./shared-places.ts";
 import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { shardOf, shardsOf } from "./topic-place.ts";
-import type { TopicPlace } from "./topic-place.ts";
+import { shardOfPartition, shardsOfTopic } from "./topic-place.ts";
+import type { TopicLocation } from "./topic-place.ts";
 import type { TopicPlacer } from "./topic-placer.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
-export interface CheckParts extends Pick<TopicParts, "model" | "shard" | "clock"> {
+export interface CheckedPublishesParts extends Pick<TopicParts, "model" | "shard" | "clock"> {
   readonly routes: TopicRoutes;
-  readonly places: SharedPlaces;
+  readonly places: TopicLocations;
   readonly calls: TopicCalls;
-  readonly topicParts: LinkService<PartCalls>;
+  readonly topicParts: LinkService<TopicPartCalls>;
   readonly placer: Pick<TopicPlacer, "gather">;
 }
 
 /** The queue of one topic's publish requests. */
-interface Lane {
+interface PublishQueue {
   requests: number;
   /**
    * `admitted` and `sent` resolve when the newest request has passed that stage. Neither rejects.
@@ -57,27 +57,29 @@ interface Item {
 }
 
 interface Job {
-  readonly topic: TopicPlace;
+  readonly topic: TopicLocation;
   readonly request: PublishCall;
-  readonly lane: Lane;
+  readonly lane: PublishQueue;
   readonly items: readonly Item[];
   readonly needsWhole: boolean;
   readonly allowsDuplicates: boolean;
 }
 
-type Step = { readonly before: () => Promise<unknown> } | { readonly receipt: Promise<Receipt> };
+type Step =
+  | { readonly before: () => Promise<unknown> }
+  | { readonly receipt: Promise<AnyPublishReceipt> };
 
 export class CheckedPublishes {
-  readonly #parts: CheckParts;
-  readonly #lanes = new Map<number, Lane>();
+  readonly #parts: CheckedPublishesParts;
+  readonly #lanes = new Map<number, PublishQueue>();
 
-  constructor(parts: CheckParts) {
+  constructor(parts: CheckedPublishesParts) {
     this.#parts = parts;
   }
 
   /** Publishes a request whose valid events must all belong to `topic`. */
-  async publish(topic: TopicPlace, request: PublishCall): Promise<Receipt> {
-    const events = eventsOf(request, this.#parts.clock.now());
+  async publish(topic: TopicLocation, request: PublishCall): Promise<AnyPublishReceipt> {
+    const events = eventsOfPublish(request, this.#parts.clock.now());
     const items = itemsOf(events);
     const none = Promise.resolve();
     const needsWhole = events.replace || items.some(({ at }) => events.priority[at] !== 0);
@@ -101,7 +103,7 @@ export class CheckedPublishes {
     }
   }
 
-  async #admit(job: Job): Promise<{ readonly receipt: Promise<Receipt> }> {
+  async #admit(job: Job): Promise<{ readonly receipt: Promise<AnyPublishReceipt> }> {
     const { routes, model } = this.#parts;
     const find = () => model.catalog.find(topicRef(job.topic.namespaceId, job.topic.name));
     for (;;) {
@@ -127,7 +129,7 @@ export class CheckedPublishes {
       if (same !== undefined) return { before: async () => lane.busy.get(same.hash) };
     }
     const sending = Promise.all([this.#shardsFor(topic, job), lane.sent]).then(([shards]) => {
-      return this.#send(job, shards ?? shardOf(topic));
+      return this.#send(job, shards ?? shardOfPartition(topic));
     });
     lane.sent = Promise.allSettled([lane.sent, sending]).then(() => {});
     const receipt = sending.then(({ joined }) => joined);
@@ -162,7 +164,7 @@ export class CheckedPublishes {
     const homeOf = ({ placement }: Item): number => homes[placement % homes.length] ?? META_SHARD;
     const shards = new Map(items.map((item) => [item.at, homeOf(item)]));
     if (job.allowsDuplicates) return shards;
-    const answers = shardsOf(topic).map(async (shard) => {
+    const answers = shardsOfTopic(topic).map(async (shard) => {
       const asked = items.filter((item) => homeOf(item) !== shard);
       const ids = packIds(asked.map(({ id }) => id));
       const known = await this.#parts.topicParts.call(shard, "known", topic.id, ids);
@@ -184,7 +186,7 @@ export class CheckedPublishes {
   async #chooseOldest(topic: Topic, items: readonly Item[], shards: Map<number, number>) {
     const ids = packIds(items.map(({ id }) => id));
     const oldest = new Map<number, Origin>();
-    const answers = shardsOf(topic).map(async (shard) => {
+    const answers = shardsOfTopic(topic).map(async (shard) => {
       const asked = this.#parts.topicParts.call(shard, "origins", topic.id, ids);
       // Nodes of older releases lack this call. Any shard that knows the id refuses the duplicate.
       const origins = await asked.catch(() => []);
@@ -200,15 +202,15 @@ export class CheckedPublishes {
 
   #send({ topic, request }: Job, shards: ReadonlyMap<number, number> | number) {
     const { calls, clock } = this.#parts;
-    const send = (shard: number, { call, args }: PublishCall): Promise<Receipt> => {
+    const send = (shard: number, { call, args }: PublishCall): Promise<AnyPublishReceipt> => {
       return calls.call({ shard, namespaceId: topic.namespaceId }, call, args);
     };
     if (typeof shards === "number") return { joined: send(shards, request) };
-    const events = eventsOf(request, clock.now());
+    const events = eventsOfPublish(request, clock.now());
     const targets = Array.from({ length: events.count }, (_, at) => shards.get(at) ?? META_SHARD);
-    const shares = sharesOf(request, events, targets);
+    const shares = splitPublish(request, events, targets);
     const sent = shares.map((share) => send(share.target, share.request));
-    return { joined: joinShares(shares, sent) };
+    return { joined: mergePublishParts(shares, sent) };
   }
 }
 

@@ -8,32 +8,32 @@ import type { ScopedEvents } from "../../engine/events/events-service.ts";
 import { DividedGroups } from "./divided-groups.ts";
 import { routedEvents } from "./events-on-shards.ts";
 import { HostedStreams } from "./hosted-streams.ts";
-import { offerParts } from "./part-calls.ts";
+import { serveTopicParts } from "./part-calls.ts";
 import { PublishRouter } from "./publish-router.ts";
-import { offerWebhooks, routedWebhooks } from "./routed-webhooks.ts";
-import { isElsewhere, SharedPlaces } from "./shared-places.ts";
-import { offerReads, SpreadReads } from "./spread-reads.ts";
+import { serveWebhookCalls, routedWebhooks } from "./routed-webhooks.ts";
+import { isRemoteTopic, TopicLocations } from "./shared-places.ts";
+import { serveTopicReads, ShardedTopicReads } from "./spread-reads.ts";
 import { TopicCalls } from "./topic-calls.ts";
 import { TopicCounts } from "./topic-counts.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { byShard, partitionsOn, placeOf } from "./topic-place.ts";
-import type { TopicPlace } from "./topic-place.ts";
+import { topicsByShard, partitionsOn, locationOfTopic } from "./topic-place.ts";
+import type { TopicLocation } from "./topic-place.ts";
 import { TopicRoutes } from "./topic-routes.ts";
-import type { CallPlace } from "./topic-routes.ts";
+import type { TopicCallScope } from "./topic-routes.ts";
 
 /**
  * The part of a topic that a shard has. `partitions` is undefined if the shard has the whole topic.
  */
-export type TopicShare = readonly [topicId: number, partitions: readonly number[] | undefined];
+export type TopicPartitions = readonly [topicId: number, partitions: readonly number[] | undefined];
 
 /** The parts of topics that each shard has. */
-type Shares = ReadonlyMap<number, readonly TopicShare[]>;
+type Shares = ReadonlyMap<number, readonly TopicPartitions[]>;
 
 /**
  * Returns whether a call between processes only reads topics. Other calls must be refused, because
  * a replica that is the leader would execute them.
  */
-export function isReadOfTopics(name: string, args: readonly unknown[]): boolean {
+export function isTopicRead(name: string, args: readonly unknown[]): boolean {
   if (name === "topics.call") {
     const [, call, given = []] = args as readonly [unknown, string, Arguments?];
     return call === "countsOfTopics" || !eventOperation(call).writes(given);
@@ -42,14 +42,14 @@ export function isReadOfTopics(name: string, args: readonly unknown[]): boolean 
   return /^(?:topics\.counts|webhooks\.list|topic streams\.(?:replay|end))$/.test(name);
 }
 
-export class CopiedTopics {
+export class ReplicaTopics {
   /**
    * The expected locations of the topics that are not entirely on the meta shard. It is empty until
    * readAll() is called.
    */
   shares: Shares = new Map();
   readonly #parts: TopicParts & ReturnType<typeof offer>;
-  readonly #service: LinkService<Pick<CopiedTopics, "has">>;
+  readonly #service: LinkService<Pick<ReplicaTopics, "has">>;
 
   constructor(parts: TopicParts) {
     this.#parts = { ...parts, ...offer(parts) };
@@ -62,7 +62,7 @@ export class CopiedTopics {
    * Returns whether this process's replica has all of these topics open, with exactly these
    * partitions.
    */
-  has(shares: readonly TopicShare[]): boolean {
+  has(shares: readonly TopicPartitions[]): boolean {
     return shares.every(([id, partitions]) => {
       const topic = this.#parts.model.catalog.byId(id);
       if (topic === undefined || topic.away !== undefined) return false;
@@ -79,7 +79,10 @@ export class CopiedTopics {
     const refuse = (): never => {
       throw followerError();
     };
-    const others = { places: new SharedPlaces(parts, routes), topicParts: offerParts(parts) };
+    const others = {
+      places: new TopicLocations(parts, routes),
+      topicParts: serveTopicParts(parts),
+    };
     const nothing = async (): Promise<void> => {};
     const placer = { gather: refuse, create: nothing, settled: nothing };
     const shared = { ...parts, ...others, routes, placer, checkCurrent: refuse };
@@ -87,7 +90,7 @@ export class CopiedTopics {
     const outboxes = { catchUp: nothing };
     const routing = { ...shared, router, outboxes, groups: new DividedGroups(shared) };
     parts.webhooks.store = routedWebhooks(routing, parts.webhookCalls);
-    parts.monitors.spreadOver(new SpreadReads(routing));
+    parts.monitors.spreadOver(new ShardedTopicReads(routing));
     parts.shard.attach({ rebuild: () => this.#findPlaces(routes) });
     this.#findPlaces(routes);
     const events = routedEvents(routing, parts.events);
@@ -97,7 +100,7 @@ export class CopiedTopics {
   #findPlaces({ placed }: TopicRoutes): void {
     const parted = Array.from(this.#parts.model.catalog.topics()).filter((each) => !each.isWhole);
     placed.clear();
-    for (const topic of parted.filter(isElsewhere)) placed.set(topic.id, placeOf(topic));
+    for (const topic of parted.filter(isRemoteTopic)) placed.set(topic.id, locationOfTopic(topic));
     this.shares = sharesOf(parted);
   }
 
@@ -115,7 +118,7 @@ export class CopiedTopics {
   }
 }
 
-type Topics = ReturnType<CallPlace["topics"]>;
+type Topics = ReturnType<TopicCallScope["topics"]>;
 
 /**
  * Verifies the topics' locations before and after each read. Stale reads are not held during a
@@ -129,7 +132,7 @@ class CheckedRoutes extends TopicRoutes {
     this.#checkOf = checkOf;
   }
 
-  override run<T>(place: CallPlace, work: () => Promise<T>): Promise<T> {
+  override run<T>(place: TopicCallScope, work: () => Promise<T>): Promise<T> {
     return super.run(place, async () => {
       const check = this.#checkOf(place.topics());
       // Start both in the same tick, so that the locations cannot change in between.
@@ -142,9 +145,9 @@ class CheckedRoutes extends TopicRoutes {
   }
 }
 
-function sharesOf(topics: readonly TopicPlace[]): Shares {
-  const shares = Array.from(byShard(topics), ([shard, own]) => {
-    const shareOf = ({ id, homes }: TopicPlace): TopicShare => [
+function sharesOf(topics: readonly TopicLocation[]): Shares {
+  const shares = Array.from(topicsByShard(topics), ([shard, own]) => {
+    const shareOf = ({ id, homes }: TopicLocation): TopicPartitions => [
       id,
       homes && partitionsOn(homes, shard),
     ];
@@ -157,7 +160,7 @@ function offer(parts: TopicParts) {
   return {
     calls: new TopicCalls(parts),
     streams: new HostedStreams(parts),
-    webhookCalls: offerWebhooks(parts),
-    reads: offerReads(parts),
+    webhookCalls: serveWebhookCalls(parts),
+    reads: serveTopicReads(parts),
   };
 }

@@ -13,15 +13,15 @@ import { rescheduleTo } from "../../engine/events/event-queries.ts";
 import { settleDecided } from "../../models/events/deliveries/settle-decided.ts";
 import { decidedStepPrefix, jsonValue, readJson } from "../../models/events/topics/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { OwnShard } from "../links/own-shard.ts";
+import type { LocalShard } from "../links/own-shard.ts";
 import type { StoredChange, StoredChanges } from "./stored-changes.ts";
 import { applyTopicChange } from "./topic-change.ts";
 import type { ChangeResult } from "./topic-change.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
-type Parts = TopicParts & { readonly host: Pick<OwnShard, "held"> };
+type Parts = TopicParts & { readonly host: Pick<LocalShard, "held"> };
 
-export class DecidedChanges {
+export class CommittedChanges {
   readonly #parts: Parts;
   /** The ids of the transactions whose changes are being applied one by one. */
   readonly #inSteps = new Set<string>();

@@ -10,9 +10,9 @@ import type {
   EncodedSubscribeOptions,
   EncodedSubscriber,
 } from "../../engine/events/encoded-events.ts";
-import { bytesOf } from "./hosted-streams.ts";
-import type { News, Order } from "./hosted-streams.ts";
-import { SharedWindow } from "./shared-window.ts";
+import { deliveryBytes } from "./hosted-streams.ts";
+import type { TopicStreamMessage, SubscriptionCommand } from "./hosted-streams.ts";
+import { SharedCreditWindow } from "./shared-window.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
 /** The number of bytes that the consumer reads between two flow control reports to a shard. */
@@ -25,7 +25,7 @@ const SHARE_MS = 20;
 const CREDITS_MS_MAX = 500;
 
 /** A subscription on one shard. */
-export interface Leg {
+export interface ShardSubscription {
   readonly id: number;
   readonly shard: number;
   isOpen: boolean;
@@ -34,13 +34,13 @@ export interface Leg {
   occupied: number;
   readonly forget: () => void;
   /** Sends a command to the shard. It does nothing until the subscription is open. */
-  readonly tell: (order: Order) => void;
+  readonly tell: (order: SubscriptionCommand) => void;
 }
 
-export interface QueueParts extends Pick<TopicParts, "model" | "clock"> {
+export interface DeliveryQueueParts extends Pick<TopicParts, "model" | "clock"> {
   readonly options: EncodedSubscribeOptions;
   readonly subscriber: EncodedSubscriber;
-  readonly legs: ReadonlyMap<number, Leg>;
+  readonly legs: ReadonlyMap<number, ShardSubscription>;
   /** Returns whether some per-shard subscriptions are still being opened. */
   readonly isJoining: () => boolean;
 }
@@ -48,7 +48,7 @@ export interface QueueParts extends Pick<TopicParts, "model" | "clock"> {
 interface Queued {
   readonly delivery: EncodedDelivery;
   readonly resumeId: string | undefined;
-  readonly from: Leg;
+  readonly from: ShardSubscription;
   readonly since: number;
   isRevoked: boolean;
 }
@@ -56,12 +56,12 @@ interface Queued {
 export class DeliveryQueue {
   /** The resume id that follows everything the subscriber has received. */
   passedId: string | undefined;
-  readonly #parts: QueueParts;
+  readonly #parts: DeliveryQueueParts;
   readonly #queue = new Fifo<Queued>();
   /** The entries of `#queue`, by delivery id. */
   readonly #queued = new Map<string, Queued>();
   /** The shared credit window, which exists while the subscription spans several shards. */
-  #window: SharedWindow | undefined;
+  #window: SharedCreditWindow | undefined;
   #hadWindow = false;
   #timer: Timer | undefined;
   #occupied: number;
@@ -77,7 +77,7 @@ export class DeliveryQueue {
   #hasGivenBack = false;
   #isClosed = false;
 
-  constructor(parts: QueueParts) {
+  constructor(parts: DeliveryQueueParts) {
     this.#parts = parts;
     this.#occupied = parts.options.occupied ?? 0;
   }
@@ -87,7 +87,7 @@ export class DeliveryQueue {
     if (this.#window !== undefined || this.passedId === undefined) this.#passed(resumeId);
   }
 
-  hear(from: Leg, news: News): void {
+  hear(from: ShardSubscription, news: TopicStreamMessage): void {
     if (this.#isClosed) return;
     if (news[0] === "deliver") this.#add(from, news[1], news[2]);
     else if (news[0] === "revoked") this.#revoke(news[1], news[2]);
@@ -136,7 +136,7 @@ export class DeliveryQueue {
     // A private subscriber may never acknowledge, so its credits are unlimited. See
     // Member.isWatching.
     const bound = group && credits ? credits : Infinity;
-    this.#window = homeOf && (this.#window ?? new SharedWindow({ credits: bound, handlers }));
+    this.#window = homeOf && (this.#window ?? new SharedCreditWindow({ credits: bound, handlers }));
     this.#hadWindow ||= homeOf !== undefined;
     for (const id of ordered) this.#hold(id, homeOf?.(id) ?? 0);
     this.#pass();
@@ -159,7 +159,7 @@ export class DeliveryQueue {
     this.clear();
   }
 
-  #add(from: Leg, delivery: EncodedDelivery, resumeId: string | undefined): void {
+  #add(from: ShardSubscription, delivery: EncodedDelivery, resumeId: string | undefined): void {
     const since = this.#parts.clock.monotonic();
     const queued = { delivery, resumeId, from, since, isRevoked: false };
     this.#queue.push(queued);
@@ -189,14 +189,14 @@ export class DeliveryQueue {
       this.#queued.delete(delivery.deliveryId);
       this.#passed(resumeId);
       if (!isRevoked) this.#isBlocked = !this.#parts.subscriber.deliver(delivery);
-      from.unreadBytes += bytesOf(delivery);
-      if (from.unreadBytes >= READ_BYTES) readOn(from);
+      from.unreadBytes += deliveryBytes(delivery);
+      if (from.unreadBytes >= READ_BYTES) reportBytesRead(from);
     }
     if (this.#hasGivenBack && this.#window?.isFull !== true) {
       this.#hasGivenBack = false;
-      for (const leg of this.#parts.legs.values()) readOn(leg);
+      for (const leg of this.#parts.legs.values()) reportBytesRead(leg);
     }
-    if (this.#window !== undefined) this.#lookSoon();
+    if (this.#window !== undefined) this.#scheduleCheck();
   }
 
   /**
@@ -211,21 +211,21 @@ export class DeliveryQueue {
     this.passedId = isJoined ? joinResumeIds(key, before, resumeId) : resumeId;
   }
 
-  #lookSoon(): void {
+  #scheduleCheck(): void {
     this.#timer ??= this.#parts.clock.after(SHARE_MS, () => {
       this.#timer = undefined;
       this.shareHandlers();
       const first = this.#queue.peek();
       if (first === undefined || this.#isBlocked || this.#window === undefined) return;
       if (first.since + CREDITS_MS_MAX <= this.#parts.clock.monotonic()) this.#giveBack();
-      else this.#lookSoon();
+      else this.#scheduleCheck();
     });
   }
 
   #giveBack(): void {
     const waiting = [...this.#queued].filter(([, { isRevoked }]) => !isRevoked);
     const ids = waiting.map(([id]) => id);
-    if (this.#parts.isJoining()) return this.#lookSoon();
+    if (this.#parts.isJoining()) return this.#scheduleCheck();
     for (const leg of this.#parts.legs.values()) leg.tell(["giveBack", ids]);
     for (const [id, queued] of waiting) {
       queued.isRevoked = true;
@@ -236,7 +236,7 @@ export class DeliveryQueue {
   }
 }
 
-function readOn(leg: Leg): void {
+function reportBytesRead(leg: ShardSubscription): void {
   leg.tell(["read", leg.unreadBytes]);
   leg.unreadBytes = 0;
 }

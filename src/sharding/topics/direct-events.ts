@@ -16,15 +16,20 @@ import type {
 import type { EncodedTake, TakeOptions } from "../../engine/events/event-take.ts";
 import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-api.ts";
 import type { EventsService, ServiceScope } from "../../engine/events/events-service.ts";
-import type { PublishCall, Receipt } from "./publish-call.ts";
+import type { PublishCall, AnyPublishReceipt } from "./publish-call.ts";
 import type { PublishRouter } from "./publish-router.ts";
 import { RoutedSubscription } from "./routed-subscription.ts";
 import type { StreamParts } from "./routed-subscription.ts";
 import { routedTake } from "./routed-take.ts";
-import type { ArgumentsOf, CallName, ResultOf, TopicCalls } from "./topic-calls.ts";
-import { shardOf } from "./topic-place.ts";
+import type {
+  TopicCallArguments,
+  TopicCallName,
+  TopicCallResult,
+  TopicCalls,
+} from "./topic-calls.ts";
+import { shardOfPartition } from "./topic-place.ts";
 
-export interface DirectParts extends Omit<StreamParts, "namespaceId"> {
+export interface DirectEventsParts extends Omit<StreamParts, "namespaceId"> {
   readonly calls: TopicCalls;
   readonly router: PublishRouter;
   /** Throws if this process's copy of the users may be out of date. */
@@ -34,29 +39,29 @@ export interface DirectParts extends Omit<StreamParts, "namespaceId"> {
 export class DirectEvents {
   /** The local shard's events service for the same namespace. */
   readonly local: EventsService;
-  readonly #parts: DirectParts;
+  readonly #parts: DirectEventsParts;
 
-  constructor(parts: DirectParts, local: EventsService) {
+  constructor(parts: DirectEventsParts, local: EventsService) {
     this.#parts = parts;
     this.local = local;
   }
 
-  async publish(...[event, options]: ArgumentsOf<"publish">) {
+  async publish(...[event, options]: TopicCallArguments<"publish">) {
     const traced = { ...options, trace: activeTrace() };
     return this.#publish<PublishReceipt>({ call: "publish", args: [event, traced] });
   }
 
-  async publishEncoded(...[event, options]: ArgumentsOf<"publishEncoded">) {
+  async publishEncoded(...[event, options]: TopicCallArguments<"publishEncoded">) {
     const traced = { ...options, trace: activeTrace() };
     return this.#publish<PublishReceipt>({ call: "publishEncoded", args: [event, traced] });
   }
 
-  async publishBatch(...[events, options]: ArgumentsOf<"publishBatch">) {
+  async publishBatch(...[events, options]: TopicCallArguments<"publishBatch">) {
     const traced = { ...options, trace: activeTrace() };
     return this.#publish<BatchReceipt>({ call: "publishBatch", args: [events, traced] });
   }
 
-  async publishBatchEncoded(...[batch, options]: ArgumentsOf<"publishBatchEncoded">) {
+  async publishBatchEncoded(...[batch, options]: TopicCallArguments<"publishBatchEncoded">) {
     return this.#publish<BatchReceipt>({
       call: "publishBatchEncoded",
       args: [batch, { ...options, trace: activeTrace() }],
@@ -67,23 +72,23 @@ export class DirectEvents {
    * cancel() and reschedule() are used by RESP commands whose topic left this shard after they were
    * routed.
    */
-  async cancel(...args: ArgumentsOf<"cancel">) {
+  async cancel(...args: TopicCallArguments<"cancel">) {
     return this.#parts.calls.route(this.scope.namespaceId(), "cancel", args);
   }
 
-  async reschedule(...args: ArgumentsOf<"reschedule">) {
+  async reschedule(...args: TopicCallArguments<"reschedule">) {
     return this.#parts.calls.route(this.scope.namespaceId(), "reschedule", args);
   }
 
-  settleEncoded(...args: ArgumentsOf<"settleEncoded">) {
+  settleEncoded(...args: TopicCallArguments<"settleEncoded">) {
     return this.#ofDelivery("settleEncoded", args);
   }
 
-  extendEncoded(...args: ArgumentsOf<"extendEncoded">) {
+  extendEncoded(...args: TopicCallArguments<"extendEncoded">) {
     return this.#ofDelivery("extendEncoded", args);
   }
 
-  reportProgress(...args: ArgumentsOf<"reportProgress">) {
+  reportProgress(...args: TopicCallArguments<"reportProgress">) {
     return this.#ofDelivery("reportProgress", args);
   }
 
@@ -128,17 +133,17 @@ export class DirectEvents {
     return { ...this.#parts, namespaceId: this.scope.namespaceId() };
   }
 
-  protected async on<Name extends CallName>(
+  protected async on<Name extends TopicCallName>(
     shard: number,
     name: Name,
-    args: ArgumentsOf<Name>,
-  ): Promise<ResultOf<Name>> {
+    args: TopicCallArguments<Name>,
+  ): Promise<TopicCallResult<Name>> {
     const { links, calls } = this.#parts;
-    if (shard === links.own) return calls.here(this.local, name, args) as ResultOf<Name>;
+    if (shard === links.own) return calls.here(this.local, name, args) as TopicCallResult<Name>;
     return calls.call({ shard, namespaceId: this.scope.namespaceId() }, name, args);
   }
 
-  #publish<Kind extends Receipt>(request: PublishCall): Promise<Kind> {
+  #publish<Kind extends AnyPublishReceipt>(request: PublishCall): Promise<Kind> {
     this.#parts.checkCurrent();
     const send = (shard: number, { call, args }: PublishCall) => this.on(shard, call, args);
     const sender = { namespaceId: this.scope.namespaceId(), send };
@@ -147,8 +152,8 @@ export class DirectEvents {
 
   async #ofDelivery<Name extends "settleEncoded" | "extendEncoded" | "reportProgress">(
     name: Name,
-    args: ArgumentsOf<Name>,
-  ): Promise<ResultOf<Name>> {
+    args: TopicCallArguments<Name>,
+  ): Promise<TopicCallResult<Name>> {
     const { routes, places, links, checkCurrent } = this.#parts;
     checkCurrent();
     const { topicId = 0, partition } = claimedOrigin(args[0]) ?? {};
@@ -156,7 +161,7 @@ export class DirectEvents {
       await this.#awaitTopic(topicId);
     return routes.at(
       () => places.byId(topicId),
-      (topic) => this.on(shardOf(topic, partition), name, args),
+      (topic) => this.on(shardOfPartition(topic, partition), name, args),
     );
   }
 

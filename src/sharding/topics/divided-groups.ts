@@ -13,14 +13,17 @@ import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
 import { subscribeRequest } from "../../engine/events/subscribe-request.ts";
-import type { GroupIdentity, PartCalls } from "./part-calls.ts";
+import type { GroupIdentity, TopicPartCalls } from "./part-calls.ts";
 import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { shardsOf } from "./topic-place.ts";
+import { shardsOfTopic } from "./topic-place.ts";
 
-export interface GroupParts extends Pick<TopicParts, "model" | "shard" | "random" | "links"> {
+export interface DividedGroupsParts extends Pick<
+  TopicParts,
+  "model" | "shard" | "random" | "links"
+> {
   readonly calls: TopicCalls;
-  readonly topicParts: LinkService<PartCalls>;
+  readonly topicParts: LinkService<TopicPartCalls>;
 }
 
 type Admission = Pick<EncodedSubscribeOptions, "privateGroup">;
@@ -33,14 +36,14 @@ interface Calls {
 
 /** Callers must keep the topic from moving while they use these methods. */
 export class DividedGroups {
-  readonly #parts: GroupParts;
+  readonly #parts: DividedGroupsParts;
   readonly #service: LinkService<Calls>;
   /** Names of the groups that all shards are known to have. */
   readonly #agreed = new WeakMap<Topic, Set<string>>();
   /** The tail of each topic's queue of group changes. It never rejects. */
   readonly #last = new WeakMap<Topic, Promise<unknown>>();
 
-  constructor(parts: GroupParts) {
+  constructor(parts: DividedGroupsParts) {
     const { links, model } = parts;
     this.#parts = parts;
     this.#service = links.offer<Calls>("topic groups", {
@@ -76,12 +79,12 @@ export class DividedGroups {
     checkWellFormed("Group", name);
     checkGroupName(name);
     if (this.#agreed.get(topic)?.has(name) === true) return;
-    await this.#inTurn(topic, async () => {
+    await this.#enqueue(topic, async () => {
       const found = await this.#find(topic, name);
       if (found.length === 0) await ifNew?.();
       const id = found[0]?.id ?? (await this.#newId());
       const group = { id, moves: Math.max(0, ...found.map(({ moves }) => moves)) };
-      const put = shardsOf(topic).map((shard) => {
+      const put = shardsOfTopic(topic).map((shard) => {
         return this.#parts.topicParts.call(shard, "putGroup", topic.id, name, group);
       });
       await allApplied(put);
@@ -99,7 +102,7 @@ export class DividedGroups {
   }
 
   remove<T>(topic: Topic, name: string, removeAll: () => Promise<T>): Promise<T> {
-    return this.#inTurn(topic, () => {
+    return this.#enqueue(topic, () => {
       this.#agreed.get(topic)?.delete(name);
       return removeAll();
     });
@@ -120,7 +123,7 @@ export class DividedGroups {
   /** Throws OUT_OF_RANGE unless some partition has reached `offset`. */
   async checkReached(topic: Topic, offset: number): Promise<void> {
     const { name, namespaceId } = topic;
-    const asked = shardsOf(topic).map((shard) => {
+    const asked = shardsOfTopic(topic).map((shard) => {
       return this.#parts.calls.call({ shard, namespaceId }, "listPartitions", [name]);
     });
     const ends = (await Promise.all(asked)).flat().map(({ partition, highWatermark }) => {
@@ -131,7 +134,7 @@ export class DividedGroups {
 
   async #find(topic: Topic, name: string): Promise<GroupIdentity[]> {
     const { topicParts } = this.#parts;
-    const asked = shardsOf(topic).map((shard) => topicParts.call(shard, "groups", topic.id));
+    const asked = shardsOfTopic(topic).map((shard) => topicParts.call(shard, "groups", topic.id));
     return (await Promise.all(asked)).flatMap((groups) => groups.get(name) ?? []);
   }
 
@@ -143,7 +146,7 @@ export class DividedGroups {
     });
   }
 
-  #inTurn<T>(topic: Topic, change: () => Promise<T>): Promise<T> {
+  #enqueue<T>(topic: Topic, change: () => Promise<T>): Promise<T> {
     const done = (this.#last.get(topic) ?? Promise.resolve()).then(change);
     this.#last.set(
       topic,

@@ -23,12 +23,12 @@ import type {
   StoredEvent,
 } from "../../engine/events/events-api.ts";
 import type { DividedGroups } from "./divided-groups.ts";
-import { addedUp, joinGroups, joinTopics, joinedBy } from "./join-parts.ts";
+import { sumFields, mergeGroupInfo, mergeTopicInfo, mergeByKey } from "./join-parts.ts";
 import { mergePages } from "./merge-pages.ts";
 import { packIds } from "./part-calls.ts";
-import type { PartCalls } from "./part-calls.ts";
-import type { ArgumentsOf, CallName, ResultOf } from "./topic-calls.ts";
-import { shardOf, shardsOf } from "./topic-place.ts";
+import type { TopicPartCalls } from "./part-calls.ts";
+import type { TopicCallArguments, TopicCallName, TopicCallResult } from "./topic-calls.ts";
+import { shardOfPartition, shardsOfTopic } from "./topic-place.ts";
 
 const changes = [
   "changed",
@@ -43,27 +43,27 @@ const changes = [
 const merges = {
   first: (one: unknown) => one,
   sum: (a: number, b: number) => a + b,
-  topic: joinTopics,
-  group: joinGroups,
+  topic: mergeTopicInfo,
+  group: mergeGroupInfo,
 };
 
-export interface DividedParts {
+export interface DividedTopicParts {
   readonly links: Pick<Links, "olderNode">;
   readonly groups: DividedGroups;
-  readonly topicParts: LinkService<PartCalls>;
-  on<Name extends CallName>(
+  readonly topicParts: LinkService<TopicPartCalls>;
+  on<Name extends TopicCallName>(
     shard: number,
     name: Name,
-    args: ArgumentsOf<Name>,
-  ): Promise<ResultOf<Name>>;
+    args: TopicCallArguments<Name>,
+  ): Promise<TopicCallResult<Name>>;
 }
 
 /** An instance serves one call, during which the topic must not move. */
 export class DividedTopic {
   readonly #topic: Topic;
-  readonly #parts: DividedParts;
+  readonly #parts: DividedTopicParts;
 
-  constructor(topic: Topic, parts: DividedParts) {
+  constructor(topic: Topic, parts: DividedTopicParts) {
     this.#topic = topic;
     this.#parts = parts;
   }
@@ -72,36 +72,36 @@ export class DividedTopic {
    * Runs an operation on the topic's shards, and merges the results as its entry in the operation
    * table specifies.
    */
-  async run(name: CallName, args: ArgumentsOf<CallName>): Promise<unknown> {
+  async run(name: TopicCallName, args: TopicCallArguments<TopicCallName>): Promise<unknown> {
     const { merge } = eventOperation(name);
-    if (merge === "group") await this.#ensureMeant(args[0] as string);
+    if (merge === "group") await this.#ensureGroup(args[0] as string);
     if (merge === undefined || merge === "custom") return invoker(name)(this, args);
     const results: readonly unknown[] = await this.#all(name, args);
     return results.reduce(merges[merge] as (one: unknown, other: unknown) => unknown);
   }
 
-  cancelEvents(...[selector]: ArgumentsOf<"cancelEvents">) {
+  cancelEvents(...[selector]: TopicCallArguments<"cancelEvents">) {
     return this.#change(selector, (shard, own) => this.#parts.on(shard, "cancelEvents", [own]));
   }
 
-  rescheduleEvents(...[selector, at]: ArgumentsOf<"rescheduleEvents">) {
+  rescheduleEvents(...[selector, at]: TopicCallArguments<"rescheduleEvents">) {
     const { on } = this.#parts;
     return this.#change(selector, (shard, own) => on(shard, "rescheduleEvents", [own, at]));
   }
 
-  async eventState(...args: ArgumentsOf<"eventState">) {
+  async eventState(...args: TopicCallArguments<"eventState">) {
     return this.#parts.on(await this.#shardOfEvent(args), "eventState", args);
   }
 
-  async get(...args: ArgumentsOf<"get">) {
+  async get(...args: TopicCallArguments<"get">) {
     return this.#parts.on(await this.#shardOfEvent(args), "get", args);
   }
 
-  async result(...[topic, id]: ArgumentsOf<"result">) {
+  async result(...[topic, id]: TopicCallArguments<"result">) {
     return this.#parts.on(await this.#shardOfEvent([topic, id]), "result", [topic, id]);
   }
 
-  async listPending(...args: ArgumentsOf<"listPending">) {
+  async listPending(...args: TopicCallArguments<"listPending">) {
     const tokenOf = ({ at: due, partition, offset }: StoredEvent) => {
       return encodeToken({ due, partition, offset });
     };
@@ -109,10 +109,10 @@ export class DividedTopic {
     return merged(pages, { limit: args[0].limit, bytesOf: answerBytes, tokenOf });
   }
 
-  async listDeadLetters(...args: ArgumentsOf<"listDeadLetters">) {
+  async listDeadLetters(...args: TopicCallArguments<"listDeadLetters">) {
     const { id } = this.#topic;
     const pages = await this.#all("listDeadLetters", args);
-    const groups = await this.#parts.topicParts.call(shardOf(this.#topic), "groups", id);
+    const groups = await this.#parts.topicParts.call(shardOfPartition(this.#topic), "groups", id);
     return merged(pages, {
       limit: args[0].limit,
       bytesOf: letterBytes,
@@ -124,64 +124,74 @@ export class DividedTopic {
   }
 
   /** A divided topic has no limits, so one shard can check the query and return nothing. */
-  listBlockedKeys(...args: ArgumentsOf<"listBlockedKeys">) {
-    return this.#parts.on(shardOf(this.#topic), "listBlockedKeys", args);
+  listBlockedKeys(...args: TopicCallArguments<"listBlockedKeys">) {
+    return this.#parts.on(shardOfPartition(this.#topic), "listBlockedKeys", args);
   }
 
-  async createGroup(...args: ArgumentsOf<"createGroup">) {
+  async createGroup(...args: TopicCallArguments<"createGroup">) {
     refuseToJoin(args[0], this.#topic.ref);
     await this.#parts.groups.ensure(this.#topic, args[0]);
-    return (await this.#all("createGroup", args).catch(failInPart)).reduce(joinGroups);
+    return (await this.#all("createGroup", args).catch(failInPart)).reduce(mergeGroupInfo);
   }
 
-  async deleteGroup(...args: ArgumentsOf<"deleteGroup">) {
+  async deleteGroup(...args: TopicCallArguments<"deleteGroup">) {
     const removeAll = () => this.#all("deleteGroup", args);
     return (await this.#parts.groups.remove(this.#topic, args[0], removeAll)).includes(true);
   }
 
-  async seekGroup(...args: ArgumentsOf<"seekGroup">): Promise<GroupInfo> {
+  async seekGroup(...args: TopicCallArguments<"seekGroup">): Promise<GroupInfo> {
     const [name, , { partition, position }] = args;
     const { groups, topicParts } = this.#parts;
     const offset: unknown = Reflect.get(Object(position), "offset");
     if (partition === undefined && Number.isSafeInteger(offset)) {
-      const known = await topicParts.call(shardOf(this.#topic), "groups", this.#topic.id);
+      const known = await topicParts.call(shardOfPartition(this.#topic), "groups", this.#topic.id);
       if (known.has(name)) await groups.checkReached(this.#topic, offset as number);
     }
     const sought = await this.#all("seekGroup", args, partition);
     await groups.moved(this.#topic, name).catch(failInPart);
     const all = await this.listGroups(this.#topic.name).catch(failInPart);
-    return all.find(({ group }) => group === name) ?? sought.reduce(joinGroups);
+    return all.find(({ group }) => group === name) ?? sought.reduce(mergeGroupInfo);
   }
 
-  async listGroups(...args: ArgumentsOf<"listGroups">) {
-    return joinedBy((await this.#all("listGroups", args)).flat(), ({ group }) => group, joinGroups);
+  async listGroups(...args: TopicCallArguments<"listGroups">) {
+    return mergeByKey(
+      (await this.#all("listGroups", args)).flat(),
+      ({ group }) => group,
+      mergeGroupInfo,
+    );
   }
 
-  async listPartitions(...args: ArgumentsOf<"listPartitions">) {
+  async listPartitions(...args: TopicCallArguments<"listPartitions">) {
     const all = (await this.#all("listPartitions", args)).flat();
     return all.sort((a, b) => a.partition - b.partition);
   }
 
-  async runRetention(...args: ArgumentsOf<"runRetention">) {
+  async runRetention(...args: TopicCallArguments<"runRetention">) {
     const results = await this.#all("runRetention", args, args[0]?.partition);
     const none = { eventsRemoved: 0, bytesFreed: 0, eventsHeldBack: 0 };
-    return addedUp(none, results, ["eventsRemoved", "bytesFreed", "eventsHeldBack"]);
+    return sumFields(none, results, ["eventsRemoved", "bytesFreed", "eventsHeldBack"]);
   }
 
   /**
    * Runs a call on all of the topic's shards, or on the shard of `partition`. It waits for all of
    * them even if one fails.
    */
-  async #all<Name extends CallName>(name: Name, args: ArgumentsOf<Name>, partition?: number) {
-    const asked = shardsOf(this.#topic, partition).map((each) => this.#parts.on(each, name, args));
+  async #all<Name extends TopicCallName>(
+    name: Name,
+    args: TopicCallArguments<Name>,
+    partition?: number,
+  ) {
+    const asked = shardsOfTopic(this.#topic, partition).map((each) =>
+      this.#parts.on(each, name, args),
+    );
     return eventOperation(name).writes(args) ? allApplied(asked) : allEnded(asked);
   }
 
-  #ensureMeant(name: string): Promise<void> {
+  #ensureGroup(name: string): Promise<void> {
     const topic = this.#topic;
     const { groups, topicParts } = this.#parts;
     return groups.ensure(topic, name, () => {
-      return topicParts.call(shardOf(topic), "refuseMistyped", topic.id, name);
+      return topicParts.call(shardOfPartition(topic), "refuseMistyped", topic.id, name);
     });
   }
 
@@ -196,11 +206,11 @@ export class DividedTopic {
     const repeats = [...(places?.values() ?? [])].flat().length - (distinct?.length ?? 0);
     const mustAsk = repeats > 0 && this.#parts.links.olderNode === undefined;
     const unknown = places && mustAsk ? await this.#countUnknown(places) : undefined;
-    const asked = [...(places?.keys() ?? shardsOf(this.#topic))].map((shard) => {
+    const asked = [...(places?.keys() ?? shardsOfTopic(this.#topic))].map((shard) => {
       const own = places?.get(shard);
       return change(shard, own === undefined ? selector : { ...selector, ids: own });
     });
-    const sums = (await allApplied(asked)).reduce((sum, each) => addedUp(sum, [each], changes));
+    const sums = (await allApplied(asked)).reduce((sum, each) => sumFields(sum, [each], changes));
     // The earlier release cannot name its unknown ids: assume that only one shard has an id.
     return { ...sums, unknown: unknown ?? Math.max(0, sums.unknown - repeats) };
   }
@@ -224,10 +234,10 @@ export class DividedTopic {
    * Returns the shard of the event with this id. If there are several, the newest unfinished event
    * is preferred.
    */
-  async #shardOfEvent(args: ArgumentsOf<"get">): Promise<number> {
+  async #shardOfEvent(args: TopicCallArguments<"get">): Promise<number> {
     const { on } = this.#parts;
     const shards = isText(args[1]) ? [...(await this.#locate([args[1]])).keys()] : [];
-    if (shards.length <= 1) return shards[0] ?? shardOf(this.#topic);
+    if (shards.length <= 1) return shards[0] ?? shardOfPartition(this.#topic);
     const found = shards.map(async (shard) => {
       const event = await on(shard, "get", args);
       const state = event && (await on(shard, "eventState", args));
@@ -237,7 +247,7 @@ export class DividedTopic {
     const ranked = (await Promise.all(found)).sort((a, b) => {
       return b.isOpen - a.isOpen || b.createdAt - a.createdAt;
     });
-    return ranked[0]?.shard ?? shardOf(this.#topic);
+    return ranked[0]?.shard ?? shardOfPartition(this.#topic);
   }
 
   /**
@@ -249,16 +259,16 @@ export class DividedTopic {
     const bytes = ids.map((id) => Buffer.from(id));
     const shards = bytes.map((id) => {
       const partition = hashId1(id, 0, id.length) % topic.settings.partitions;
-      return topic.isKeyless ? [shardOf(topic, partition)] : [];
+      return topic.isKeyless ? [shardOfPartition(topic, partition)] : [];
     });
-    const asked = (topic.isKeyless ? [] : shardsOf(topic)).map(async (shard) => {
+    const asked = (topic.isKeyless ? [] : shardsOfTopic(topic)).map(async (shard) => {
       const known = await this.#parts.topicParts.call(shard, "known", topic.id, packIds(bytes));
       for (const at of known ?? []) shards[at]?.push(shard);
     });
     await Promise.all(asked);
     const places = new Map<number, string[]>();
     for (const [at, id] of ids.entries()) {
-      for (const shard of shards[at]?.length ? shards[at] : shardsOf(topic)) {
+      for (const shard of shards[at]?.length ? shards[at] : shardsOfTopic(topic)) {
         pushTo(places, shard, id);
       }
     }

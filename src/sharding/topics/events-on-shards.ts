@@ -8,10 +8,10 @@ import { eventOperations } from "../../engine/operations/event-operations.ts";
 import type { EventOperation } from "../../engine/operations/event-row.ts";
 import { implement, invoker } from "../../engine/operations/operation.ts";
 import { DirectEvents } from "./direct-events.ts";
-import type { DirectParts } from "./direct-events.ts";
+import type { DirectEventsParts } from "./direct-events.ts";
 import { RoutedEvents } from "./routed-events.ts";
-import type { RoutingParts } from "./routed-events.ts";
-import type { ArgumentsOf, CallName } from "./topic-calls.ts";
+import type { RoutedEventsParts } from "./routed-events.ts";
+import type { TopicCallArguments, TopicCallName } from "./topic-calls.ts";
 
 const onMeta = implement<ScopedEvents, RoutedEvents, EventOperation>(
   eventOperations,
@@ -20,7 +20,11 @@ const onMeta = implement<ScopedEvents, RoutedEvents, EventOperation>(
     if (at === "meta") return ({ local }, args) => call(local, args);
     if (at === "topic") {
       return async (router, args) => {
-        return router.at(topics(args)[0], name as CallName, args as ArgumentsOf<CallName>);
+        return router.at(
+          topics(args)[0],
+          name as TopicCallName,
+          args as TopicCallArguments<TopicCallName>,
+        );
       };
     }
     assert(name in RoutedEvents.prototype, `RoutedEvents must have the method ${name}`);
@@ -38,13 +42,13 @@ const onOthers = implement<ScopedEvents, DirectEvents>(eventOperations, (name) =
 });
 
 /** Returns the meta shard's events API, which routes every operation to its topic. */
-export function routedEvents(parts: RoutingParts, local: EventsService): ScopedEvents {
+export function routedEvents(parts: RoutedEventsParts, local: EventsService): ScopedEvents {
   const router = new RoutedEvents(parts, local);
   return scoped(onMeta(router), router, (other) => routedEvents(parts, other));
 }
 
 /** Returns the events API of the other shards, which can publish, subscribe and acknowledge. */
-export function directEvents(parts: DirectParts, local: EventsService): ScopedEvents {
+export function directEvents(parts: DirectEventsParts, local: EventsService): ScopedEvents {
   const router = new DirectEvents(parts, local);
   return scoped(onOthers(router), router, (other) => directEvents(parts, other));
 }

@@ -10,19 +10,19 @@ import { eventsPrefix } from "../../models/events/topics/rows.ts";
 import type { HeldRows } from "../transactions/held-rows.ts";
 import { RowFootprint } from "../transactions/row-footprint.ts";
 
-export function namesOfTopic(topicId: number): readonly [start: Key, end: Key] {
+export function topicLockRange(topicId: number): readonly [start: Key, end: Key] {
   return [eventsPrefix + keyU32(topicId), eventsPrefix + keyU32(topicId + 1)];
 }
 
-export function nameOfEvent(topicId: number, id: string): Key {
+export function eventLockName(topicId: number, id: string): Key {
   return eventsPrefix + keyU32(topicId) + keyText(id.toWellFormed());
 }
 
 /**
- * Returns the name of the lock on a topic's next offsets. It is outside of namesOfTopic(), because
- * it also blocks schedules and calls that have already begun.
+ * Returns the name of the lock on a topic's next offsets. It is outside of topicLockRange(),
+ * because it also blocks schedules and calls that have already begun.
  */
-export function nameOfOffsets(topicId: number): Key {
+export function offsetsLockName(topicId: number): Key {
   return `${eventsPrefix}\xff${keyU32(topicId)}`;
 }
 
@@ -52,7 +52,7 @@ export class HeldTopics {
   requireOffsets(topicId: number): void {
     if (this.#held.isEmpty) return;
     const footprint = new RowFootprint();
-    footprint.reads.put(nameOfOffsets(topicId));
+    footprint.reads.put(offsetsLockName(topicId));
     this.#held.require(footprint);
   }
 
@@ -75,6 +75,6 @@ export class HeldTopics {
 
 function footprintOf(topicIds: readonly number[]): RowFootprint {
   const footprint = new RowFootprint();
-  for (const id of new Set(topicIds)) footprint.reads.deleteRange(...namesOfTopic(id));
+  for (const id of new Set(topicIds)) footprint.reads.deleteRange(...topicLockRange(id));
   return footprint;
 }

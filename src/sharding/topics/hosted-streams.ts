@@ -25,13 +25,13 @@ import type { TopicParts } from "./topic-parts.ts";
 const WINDOW_BYTES = 1024 * 1024;
 const REPLAY_PAGE = { events: 1_000, bytes: 512 * 1024 } as const;
 
-export interface StreamPlace {
+export interface StreamAddress {
   readonly id: number;
   readonly namespaceId: number;
 }
 
 /** A command from the subscriber's process to its subscription on a shard. */
-export type Order =
+export type SubscriptionCommand =
   | readonly ["allow" | "occupied" | "read", count: number]
   | readonly ["close", error: string | undefined, heldIds?: readonly string[] | undefined]
   | readonly ["brokeOn", deliveryId: string, error: string]
@@ -39,7 +39,7 @@ export type Order =
   | readonly ["release"];
 
 /** A message from a stream to the process that opened it. */
-export type News =
+export type TopicStreamMessage =
   | readonly ["deliver", delivery: EncodedDelivery, resumeId: string | undefined]
   | readonly ["revoked", deliveryId: string, reason: string]
   /**
@@ -52,7 +52,7 @@ export type News =
   | readonly ["notice", notice: Notice]
   | readonly ["ended", reason: string, how?: { readonly isPassing: boolean } | undefined];
 
-interface LegPlace extends StreamPlace, Pick<EncodedSubscriber, "origin"> {
+interface SubscriptionAddress extends StreamAddress, Pick<EncodedSubscriber, "origin"> {
   readonly isShared: boolean;
   /**
    * Whether the subscriber's process routes to each shard itself. The previous release omits this,
@@ -63,25 +63,25 @@ interface LegPlace extends StreamPlace, Pick<EncodedSubscriber, "origin"> {
 
 export interface StreamCalls {
   subscribe(
-    place: LegPlace,
+    place: SubscriptionAddress,
     options: EncodedSubscribeOptions,
   ): Record<"resumeId" | "warning", string | undefined> & { readonly subscriptionId: string };
-  order(id: number, order: Order): void;
+  order(id: number, order: SubscriptionCommand): void;
   /** Takes events. Returns undefined if the topic was closed for a move before any arrived. */
-  take(place: StreamPlace, options: TakeOptions): readonly EncodedDelivery[] | undefined;
+  take(place: StreamAddress, options: TakeOptions): readonly EncodedDelivery[] | undefined;
   /**
    * Returns the next page of a replay, which is empty at the end. Only the first call passes
    * `options`.
    */
-  replay(place: StreamPlace, options?: ReplayOptions): readonly EncodedEvent[];
+  replay(place: StreamAddress, options?: ReplayOptions): readonly EncodedEvent[];
   watch(id: number, topicId: number): void;
   end(id: number): void;
-  news(id: number, news: News): void;
+  news(id: number, news: TopicStreamMessage): void;
 }
 
 interface Hosted {
   end(): void;
-  order?(order: Order): Promise<void> | void;
+  order?(order: SubscriptionCommand): Promise<void> | void;
   page?(): Promise<readonly EncodedEvent[]>;
 }
 
@@ -89,13 +89,16 @@ export class HostedStreams {
   readonly service: LinkService<StreamCalls>;
   /**
    * The meta shard's routed events API, for subscribers that do not route themselves. See
-   * LegPlace.isDirect.
+   * SubscriptionAddress.isDirect.
    */
   routed: ScopedEvents | undefined;
   /**
    * The listener and the hosting shard of each stream that this process has opened, by stream id.
    */
-  readonly #listeners = new Map<number, { shard: number; hear: (news?: News) => void }>();
+  readonly #listeners = new Map<
+    number,
+    { shard: number; hear: (news?: TopicStreamMessage) => void }
+  >();
   readonly #hosted = new Map<number, Hosted>();
   readonly #parts: TopicParts;
   #lastId = 0;
@@ -113,7 +116,7 @@ export class HostedStreams {
       news: (_from, id, news) => this.#listeners.get(id)?.hear(news),
     });
     links.onDown((shard) => {
-      for (const id of this.#hosted.keys()) if (askerOf(id) === shard) this.#end(id);
+      for (const id of this.#hosted.keys()) if (requesterOf(id) === shard) this.#end(id);
       for (const listener of Array.from(this.#listeners.values())) {
         if (listener.shard === shard) listener.hear();
       }
@@ -128,7 +131,7 @@ export class HostedStreams {
    * Registers a stream's listener, which is called without an argument if the link closes. Returns
    * a function that removes it.
    */
-  listen(id: number, shard: number, hear: (news?: News) => void): () => void {
+  listen(id: number, shard: number, hear: (news?: TopicStreamMessage) => void): () => void {
     this.#listeners.set(id, { shard, hear });
     return () => void this.#listeners.delete(id);
   }
@@ -138,11 +141,11 @@ export class HostedStreams {
     this.#hosted.delete(id);
   }
 
-  #tell(id: number, ...news: News): void {
-    this.service.tell(askerOf(id), "news", id, news);
+  #send(id: number, ...news: TopicStreamMessage): void {
+    this.service.tell(requesterOf(id), "news", id, news);
   }
 
-  #eventsOf({ namespaceId }: StreamPlace, topic: string): EventsService {
+  #eventsOf({ namespaceId }: StreamAddress, topic: string): EventsService {
     this.#parts.model.catalog.findOpen(topicRef(namespaceId, topic));
     return this.#parts.events.inNamespace(() => namespaceId);
   }
@@ -152,15 +155,15 @@ export class HostedStreams {
     let subscription: EncodedSubscription | undefined;
     let unreadBytes = 0;
     let isGivingBack = false;
-    const over = (...news: News): void => {
-      if (this.#hosted.delete(id)) this.#tell(id, ...news);
+    const over = (...news: TopicStreamMessage): void => {
+      if (this.#hosted.delete(id)) this.#send(id, ...news);
     };
     const hosted: Hosted = {
       end: () => void subscription?.release().catch(() => {}),
       order: (order) => {
         if (order[0] === "read") unreadBytes -= order[1];
         isGivingBack = order[0] === "giveBack";
-        const done = subscription && obey(subscription, order);
+        const done = subscription && applyCommand(subscription, order);
         isGivingBack = false;
         if (done !== undefined) this.#hosted.delete(id);
         return done;
@@ -170,11 +173,11 @@ export class HostedStreams {
     const subscriber: EncodedSubscriber = {
       origin,
       deliver: (delivery) => {
-        this.#tell(id, "deliver", plain(delivery), subscription?.resumeId(delivery.deliveryId));
-        return (unreadBytes += bytesOf(delivery)) < WINDOW_BYTES;
+        this.#send(id, "deliver", plain(delivery), subscription?.resumeId(delivery.deliveryId));
+        return (unreadBytes += deliveryBytes(delivery)) < WINDOW_BYTES;
       },
-      revoked: ({ deliveryId }, why) => isGivingBack || this.#tell(id, "revoked", deliveryId, why),
-      dropped: (delivery) => isShared && this.#tell(id, "dropped", delivery.deliveryId),
+      revoked: ({ deliveryId }, why) => isGivingBack || this.#send(id, "revoked", deliveryId, why),
+      dropped: (delivery) => isShared && this.#send(id, "dropped", delivery.deliveryId),
       moved: (member) => over("moved", member),
       ended: (reason, how) => over("ended", reason, how),
     };
@@ -188,11 +191,11 @@ export class HostedStreams {
       else if (subscription === undefined) this.#hosted.delete(id);
     }
     const { subscriptionId, warning, heldIds = [] } = subscription;
-    if (isShared) this.#tell(id, "holds", heldIds);
+    if (isShared) this.#send(id, "holds", heldIds);
     return { subscriptionId, warning, resumeId: subscription.resumeId() };
   }
 
-  async #take(place: StreamPlace, options: TakeOptions) {
+  async #take(place: StreamAddress, options: TakeOptions) {
     const { catalog } = this.#parts.model;
     const ref = topicRef(place.namespaceId, options.topic);
     const take = this.#eventsOf(place, options.topic).takeEncoded(options);
@@ -210,7 +213,7 @@ export class HostedStreams {
     }
   }
 
-  #replay(place: StreamPlace, options?: ReplayOptions): Promise<readonly EncodedEvent[]> {
+  #replay(place: StreamAddress, options?: ReplayOptions): Promise<readonly EncodedEvent[]> {
     if (options !== undefined) {
       const events = this.#eventsOf(place, options.topic).replayEncoded(options);
       const iterator = events[Symbol.asyncIterator]();
@@ -227,22 +230,25 @@ export class HostedStreams {
   #watch(id: number, topicId: number): void {
     const { catalog, history } = this.#parts.model;
     const topic = catalog.byId(topicId);
-    const ended = (): void => this.#tell(id, "ended", "");
+    const ended = (): void => this.#send(id, "ended", "");
     if (topic === undefined || topic.away !== undefined) return ended();
-    const notice = (each: Notice): void => this.#tell(id, "notice", each);
+    const notice = (each: Notice): void => this.#send(id, "notice", each);
     this.#hosted.set(id, { end: history.watchers.add(topic, { notice, ended }) });
   }
 }
 
 /** Returns the process that opened a stream, which newId() encodes in the id. */
-function askerOf(id: number): number {
+function requesterOf(id: number): number {
   return id % SHARDS_MAX;
 }
 
 /**
  * Applies a command to a subscription. Returns a promise only if the command ends the subscription.
  */
-function obey(subscription: EncodedSubscription, order: Order): Promise<void> | undefined {
+function applyCommand(
+  subscription: EncodedSubscription,
+  order: SubscriptionCommand,
+): Promise<void> | undefined {
   switch (order[0]) {
     case "close":
       return subscription.close(order[1], order[2]);
@@ -270,7 +276,7 @@ async function replayPage(events: AsyncIterator<EncodedEvent>, countMax: number)
   return page;
 }
 
-export function bytesOf({ events }: EncodedDelivery): number {
+export function deliveryBytes({ events }: EncodedDelivery): number {
   return events.reduce((sum, { bytes }) => sum + bytes.length, 0);
 }
 

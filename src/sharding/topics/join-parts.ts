@@ -12,7 +12,7 @@ import type {
 } from "../../engine/monitor/standings.ts";
 
 /** Merges the items that have equal keys, keeping the order of first occurrence. */
-export function joinedBy<Item>(
+export function mergeByKey<Item>(
   items: readonly Item[],
   keyOf: (item: Item) => unknown,
   join: (one: Item, other: Item) => Item,
@@ -26,7 +26,7 @@ export function joinedBy<Item>(
   return [...joined.values()];
 }
 
-export function addedUp<Name extends string, Figures extends Record<Name, number>>(
+export function sumFields<Name extends string, Figures extends Record<Name, number>>(
   own: Figures,
   others: readonly Record<Name, number>[],
   names: readonly Name[],
@@ -36,11 +36,11 @@ export function addedUp<Name extends string, Figures extends Record<Name, number
   return { ...own, ...Object.fromEntries(names.map((name) => [name, sumOf(name)])) };
 }
 
-export function joinTopics(one: TopicInfo, other: TopicInfo): TopicInfo {
-  return addedUp(one, [other], ["pending"]);
+export function mergeTopicInfo(one: TopicInfo, other: TopicInfo): TopicInfo {
+  return sumFields(one, [other], ["pending"]);
 }
 
-export function joinGroups(one: GroupInfo, other: GroupInfo): GroupInfo {
+export function mergeGroupInfo(one: GroupInfo, other: GroupInfo): GroupInfo {
   const both = (name: "committedOffsets" | "lag") => {
     return new Map([...one[name], ...other[name]].sort(([a], [b]) => a - b));
   };
@@ -58,20 +58,20 @@ export function joinGroups(one: GroupInfo, other: GroupInfo): GroupInfo {
   };
 }
 
-export function joinTopicStandings(one: TopicStanding, other: TopicStanding): TopicStanding {
+export function mergeTopicStatus(one: TopicStanding, other: TopicStanding): TopicStanding {
   return {
-    ...addedUp(joinBacklogs(one, other), [other], ["published", "fired"]),
+    ...sumFields(mergeBacklogs(one, other), [other], ["published", "fired"]),
     nextDueAt: earliest([one.nextDueAt, other.nextDueAt]),
     groups: Math.max(one.groups, other.groups),
   };
 }
 
-export function joinGroupStandings(one: GroupStanding, other: GroupStanding): GroupStanding {
-  const members = joinedBy([...one.members, ...other.members], ({ id }) => id, joinMembers);
+export function mergeGroupStatus(one: GroupStanding, other: GroupStanding): GroupStanding {
+  const members = mergeByKey([...one.members, ...other.members], ({ id }) => id, mergeMembers);
   return {
-    ...joinBacklogs(one, other),
+    ...mergeBacklogs(one, other),
     oldestDueAts: { ...one.oldestDueAts, ...other.oldestDueAts },
-    totals: addedUp(one.totals, [other.totals], ["acknowledged", "failed", "died"]),
+    totals: sumFields(one.totals, [other.totals], ["acknowledged", "failed", "died"]),
     lastAckAt: latest(one.lastAckAt, other.lastAckAt),
     nextStartAt: latest(one.nextStartAt, other.nextStartAt),
     memberCount: Math.max(members.length, one.memberCount, other.memberCount),
@@ -79,14 +79,14 @@ export function joinGroupStandings(one: GroupStanding, other: GroupStanding): Gr
   };
 }
 
-export function joinTimelines<Line extends TopicTimeline>(one: Line, other: Line): Line {
+export function mergeTimelines<Line extends TopicTimeline>(one: Line, other: Line): Line {
   const sums = (["due", "waiting", "done", "dead"] as const).map((name) => {
     return [name, one[name].map((count, bin) => count + (other[name][bin] ?? 0))];
   });
   return { ...one, ...Object.fromEntries(sums), exact: one.exact && other.exact };
 }
 
-export function joinDeadErrors(one: DeadError, other: DeadError): DeadError {
+export function mergeDeadLetterErrors(one: DeadError, other: DeadError): DeadError {
   const newer = other.lastAt > one.lastAt ? other : one;
   return {
     ...newer,
@@ -95,15 +95,15 @@ export function joinDeadErrors(one: DeadError, other: DeadError): DeadError {
   };
 }
 
-function joinBacklogs<Standing extends Backlog>(one: Standing, other: Standing): Standing {
-  const sums = addedUp(one, [other], ["waiting", "retrying", "out", "dead"]);
+function mergeBacklogs<Standing extends Backlog>(one: Standing, other: Standing): Standing {
+  const sums = sumFields(one, [other], ["waiting", "retrying", "out", "dead"]);
   return { ...sums, oldestDueAt: earliest([one.oldestDueAt, other.oldestDueAt]) };
 }
 
-function joinMembers(one: MemberStanding, other: MemberStanding): MemberStanding {
+function mergeMembers(one: MemberStanding, other: MemberStanding): MemberStanding {
   const credits = Math.min(one.credits, other.credits);
   const lastAckAt = latest(one.lastAckAt, other.lastAckAt);
-  return { ...addedUp(one, [other], ["out"]), credits, lastAckAt };
+  return { ...sumFields(one, [other], ["out"]), credits, lastAckAt };
 }
 
 function latest(one: number | undefined, other: number | undefined): number | undefined {

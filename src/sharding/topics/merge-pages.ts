@@ -3,11 +3,11 @@ import { PageRoom } from "../../models/events/topics/page-size.ts";
 import { pageLimit } from "../../engine/common/page.ts";
 
 /** A position in a listing. Comparing ranks as strings gives the listing's order. */
-export interface Ranked {
+export interface RankedPosition {
   readonly rank: string;
 }
 
-export interface RankedPage<Item, Place extends Ranked> {
+export interface RankedPage<Item, Place extends RankedPosition> {
   readonly items: readonly Item[];
   /** The position after each item. */
   readonly places: readonly Place[];
@@ -16,7 +16,7 @@ export interface RankedPage<Item, Place extends Ranked> {
 }
 
 /** Merges the pages. The result ends at the earliest end of an input page, or when it is full. */
-export function mergePages<Item, Place extends Ranked>(
+export function mergePages<Item, Place extends RankedPosition>(
   pages: readonly RankedPage<Item, Place>[],
   size: { readonly limit: number | undefined; readonly bytesOf: (item: Item) => number },
 ): RankedPage<Item, Place> & { readonly isFull: boolean } {
@@ -37,6 +37,6 @@ export function mergePages<Item, Place extends Ranked>(
   };
 }
 
-function byRank(a: Ranked, b: Ranked): number {
+function byRank(a: RankedPosition, b: RankedPosition): number {
   return a.rank < b.rank ? -1 : Number(a.rank > b.rank);
 }

@@ -14,9 +14,9 @@ import { namespaceOf } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic, TopicSettings } from "../../models/events/topics/topic.ts";
 import { sleep, within } from "../../ports/sleep.ts";
-import type { OwnShard } from "../links/own-shard.ts";
+import type { LocalShard } from "../links/own-shard.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
-import type { SharedPlaces } from "./shared-places.ts";
+import type { TopicLocations } from "./shared-places.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { isNewTopic } from "./topic-place.ts";
@@ -43,10 +43,13 @@ const COUNTED_TOPICS_MAX = 500;
 const UNPAUSED_MOVES_MAX = 8;
 const PAUSE_MS_PER_TOPIC = 0.02;
 
-export interface NewTopicsParts extends Pick<TopicParts, "model" | "clock" | "links" | "shard"> {
-  readonly host: Pick<OwnShard, "namespaces">;
+export interface NewTopicPlacerParts extends Pick<
+  TopicParts,
+  "model" | "clock" | "links" | "shard"
+> {
+  readonly host: Pick<LocalShard, "namespaces">;
   readonly routes: TopicRoutes;
-  readonly places: SharedPlaces;
+  readonly places: TopicLocations;
   readonly mover: TopicMover;
   readonly loadBalancer: LoadBalancer;
   /** Throws INVALID_ARGUMENT if the topic must not move to shard `to`. */
@@ -54,8 +57,8 @@ export interface NewTopicsParts extends Pick<TopicParts, "model" | "clock" | "li
   readonly countOn: (shard: number) => number;
 }
 
-export class NewTopics {
-  readonly #parts: NewTopicsParts;
+export class NewTopicPlacer {
+  readonly #parts: NewTopicPlacerParts;
   /** The number of failed moves of each new topic that is still on the meta shard, by topic id. */
   readonly #waiting = new Map<number, number>();
   /** The queued moves of new topics, by topic id. Their promises never reject. */
@@ -63,7 +66,7 @@ export class NewTopics {
   readonly #counts = new Map<number, number>();
   #last: Promise<unknown> = Promise.resolve();
 
-  constructor(parts: NewTopicsParts) {
+  constructor(parts: NewTopicPlacerParts) {
     const { model, clock } = (this.#parts = parts);
     for (const { id, awaited } of model.catalog.topics()) if (awaited) this.#waiting.set(id, 0);
     model.onTopicCreated.add(({ id }) => {

@@ -12,13 +12,13 @@ import { lastOutboxKey } from "../../models/events/results/outbox.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
 import { outboxPrefix, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
 import { within } from "../../ports/sleep.ts";
-import { FoundLocks } from "../keys/found-locks.ts";
-import { KeyPlan } from "../keys/several-keys.ts";
+import { DiscoveredLocks } from "../keys/found-locks.ts";
+import { LockPlan } from "../keys/several-keys.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
-import { nameOfEvent } from "./held-topics.ts";
+import { eventLockName } from "./held-topics.ts";
 import type { RoutedChanges } from "./routed-changes.ts";
-import type { SharedPlaces } from "./shared-places.ts";
+import type { TopicLocations } from "./shared-places.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
 const ROUND = { messages: 1_000, bytes: 1024 * 1024 } as const;
@@ -28,20 +28,20 @@ const CATCH_UP_MS_MAX = 2_000;
  * The lock that keeps a round from resending the messages of a round that is still prepared. It
  * cannot collide with an event, because no topic has id 0.
  */
-const outboxName = nameOfEvent(0, "outbox");
+const outboxName = eventLockName(0, "outbox");
 
 interface Calls {
   flush(): void;
 }
 
-export interface SenderParts extends TopicParts {
+export interface OutboxSenderParts extends TopicParts {
   readonly host: CoordinatorHost;
-  readonly places: SharedPlaces;
-  readonly changesOf: (coordinator: Coordinator, found: FoundLocks) => RoutedChanges;
+  readonly places: TopicLocations;
+  readonly changesOf: (coordinator: Coordinator, found: DiscoveredLocks) => RoutedChanges;
 }
 
 export class OutboxSender {
-  readonly #parts: SenderParts;
+  readonly #parts: OutboxSenderParts;
   readonly #service: LinkService<Calls>;
   #round: Promise<void> | undefined;
   #isAwake = false;
@@ -51,7 +51,7 @@ export class OutboxSender {
    */
   #limit: number = ROUND.messages;
 
-  constructor(parts: SenderParts) {
+  constructor(parts: OutboxSenderParts) {
     const { links, model } = (this.#parts = parts);
     this.#service = links.offer<Calls>("outbox", { flush: () => this.#flush() });
     model.results.outbox.onAdded = () => this.#wake();
@@ -112,14 +112,14 @@ export class OutboxSender {
   async #send(): Promise<void> {
     const { host, links } = this.#parts;
     const coordinator = new Coordinator(host, host.openSession());
-    const found = new FoundLocks();
+    const found = new DiscoveredLocks();
     const names = new Map([[links.own, { keys: [outboxName], ranges: [] }]]);
     found.topics = { names, ready: async () => links.whenUp(META_SHARD) };
     try {
       for (;;) {
-        // The round uses no keys, so it avoids FoundLocks.addTo(), which locks all keys after a few
-        // restarts.
-        const plan = new KeyPlan(coordinator);
+        // The round uses no keys, so it avoids DiscoveredLocks.addTo(), which locks all keys after
+        // a few restarts.
+        const plan = new LockPlan(coordinator);
         plan.addShard(links.own);
         plan.addTopics(found.topics);
         try {
@@ -136,7 +136,7 @@ export class OutboxSender {
     }
   }
 
-  #take(coordinator: Coordinator, found: FoundLocks): void {
+  #take(coordinator: Coordinator, found: DiscoveredLocks): void {
     const { shard, host, changesOf } = this.#parts;
     const tx = must(coordinator.branch.session.transaction);
     const changes = changesOf(coordinator, found);

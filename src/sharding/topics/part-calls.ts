@@ -15,7 +15,7 @@ export interface PackedIds {
 /** The fields of a group that must be equal on all shards, because delivery ids contain them. */
 export type GroupIdentity = Pick<Group, "id" | "moves">;
 
-export interface PartCalls {
+export interface TopicPartCalls {
   /**
    * Returns the positions of the ids that would be duplicates, or undefined if the topic does not
    * deduplicate.
@@ -33,13 +33,18 @@ export interface PartCalls {
   refuseMistyped(topicId: number, name: string): void;
 }
 
-export function offerParts({ links, model, shard, events }: TopicParts): LinkService<PartCalls> {
+export function serveTopicParts({
+  links,
+  model,
+  shard,
+  events,
+}: TopicParts): LinkService<TopicPartCalls> {
   const open = (topicId: number): Topic => {
     const topic = model.catalog.byId(topicId);
     if (topic === undefined || topic.away !== undefined) throw movedAway(topic?.name ?? "");
     return topic;
   };
-  return links.offer<PartCalls>("topic parts", {
+  return links.offer<TopicPartCalls>("topic parts", {
     known: async (_from, topicId, { bytes, ends }) => {
       // Queue behind the publishes that are waiting for backpressure, so that their ids are seen.
       const room = shard.room();

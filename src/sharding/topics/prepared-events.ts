@@ -17,13 +17,13 @@ import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { StoredKeyRangeSet } from "../../shard/turns.ts";
-import { processGone, topicsBusy, voided } from "../links/own-shard.ts";
+import { reasonProcessDown, reasonTopicsChanged, abortedError } from "../links/own-shard.ts";
 import type { Branch } from "../transactions/branch.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
-import { Trials } from "../transactions/prepared-writes.ts";
-import type { Prepared } from "../transactions/prepared.ts";
-import { DecidedChanges } from "./decided-changes.ts";
-import { nameOfEvent, nameOfOffsets, namesOfTopic } from "./held-topics.ts";
+import { TrialRunner } from "../transactions/prepared-writes.ts";
+import type { PreparedTransactions } from "../transactions/prepared.ts";
+import { CommittedChanges } from "./decided-changes.ts";
+import { eventLockName, offsetsLockName, topicLockRange } from "./held-topics.ts";
 import { decodeChanges, encodeChanges } from "./stored-changes.ts";
 import type { StoredChange, StoredChanges } from "./stored-changes.ts";
 import { applyTopicChange, eventIdsOf, topicNameOf } from "./topic-change.ts";
@@ -33,7 +33,7 @@ import type { TopicParts } from "./topic-parts.ts";
 const FINISHER = "events";
 const endOfTrial = new Error("The changes were only tried");
 
-export interface ChangeRequest {
+export interface EventChangeRequest {
   /** The id of the coordinator within the calling process. */
   readonly client: number;
   readonly changes: readonly ShardChange[];
@@ -46,7 +46,7 @@ export interface ChangeRequest {
   readonly wantsResults?: boolean;
 }
 
-export interface ChangeAnswer {
+export interface EventChangeReply {
   /** The transaction's id. */
   readonly id: string;
   /** The locks that the transaction needs, if some were not free. In that case nothing was done. */
@@ -54,11 +54,11 @@ export interface ChangeAnswer {
   readonly result?: ChangeResult | undefined;
 }
 
-export interface ChangeCalls {
+export interface EventChangeCalls {
   /** Adds all changes to the branch. If that fails, the branch cannot commit. */
-  atCommit(request: ChangeRequest): ChangeAnswer;
+  atCommit(request: EventChangeRequest): EventChangeReply;
   /** Returns the result that the last change will have, and holds its topic. */
-  foresee(request: ChangeRequest): ChangeAnswer;
+  foresee(request: EventChangeRequest): EventChangeReply;
   isKnown(topic: TopicRef, id: string): boolean;
   /** Sends the results to the coordinator once the changes are durable. */
   applied(id: string, results: readonly ChangeResult[]): void;
@@ -66,27 +66,27 @@ export interface ChangeCalls {
   audit(actor: Actor, entry: AuditEntry): void;
 }
 
-export interface PreparingParts extends TopicParts {
+export interface PreparedEventsParts extends TopicParts {
   readonly host: CoordinatorHost;
-  readonly prepared: Pick<Prepared, "finishers">;
+  readonly prepared: Pick<PreparedTransactions, "finishers">;
   readonly audit: Pick<ChangeLog, "note">;
 }
 
 export class PreparedEvents {
-  readonly service: LinkService<ChangeCalls>;
+  readonly service: LinkService<EventChangeCalls>;
   /** The callbacks in this process that are waiting for results, by shard and transaction id. */
   readonly listeners = new Map<string, (results: readonly ChangeResult[]) => void>();
-  readonly #parts: PreparingParts;
-  readonly #trials = new Trials();
+  readonly #parts: PreparedEventsParts;
+  readonly #trials = new TrialRunner();
 
-  constructor(parts: PreparingParts) {
+  constructor(parts: PreparedEventsParts) {
     const { links, model, prepared, audit } = (this.#parts = parts);
-    const finisher = new DecidedChanges(parts);
+    const finisher = new CommittedChanges(parts);
     prepared.finishers[FINISHER] = (tx, bytes) => {
       const stored = decodeChanges(bytes);
       this.#report(tx, stored, finisher.finish(tx, stored));
     };
-    this.service = links.offer<ChangeCalls>("event changes", {
+    this.service = links.offer<EventChangeCalls>("event changes", {
       atCommit: (from, request) => this.#atCommit(from, request),
       foresee: (from, request) => this.#foresee(from, request),
       isKnown: (_from, topic, id) => model.changes.isKnown(topic, Buffer.from(id)),
@@ -95,7 +95,7 @@ export class PreparedEvents {
     });
   }
 
-  #atCommit(from: number, request: ChangeRequest): ChangeAnswer {
+  #atCommit(from: number, request: EventChangeRequest): EventChangeReply {
     const { branch, transaction, id } = this.#branchOf(from, request);
     const replyTo = request.wantsResults === true ? from : undefined;
     try {
@@ -110,7 +110,7 @@ export class PreparedEvents {
     }
   }
 
-  #foresee(from: number, request: ChangeRequest): ChangeAnswer {
+  #foresee(from: number, request: EventChangeRequest): EventChangeReply {
     const { branch, id } = this.#branchOf(from, request);
     const { shard } = this.#parts;
     this.#hold(branch, { ...must(request.changes.at(-1)), foreseen: {} });
@@ -121,11 +121,11 @@ export class PreparedEvents {
     return { id, busy, result };
   }
 
-  #branchOf(from: number, { client }: ChangeRequest) {
+  #branchOf(from: number, { client }: EventChangeRequest) {
     const branch = this.#parts.host.branches.find(from, client);
     const transaction = branch?.session.transaction;
     const id = branch?.transactionId;
-    if (!branch || !transaction || id === undefined) throw voided(processGone);
+    if (!branch || !transaction || id === undefined) throw abortedError(reasonProcessDown);
     return { branch, transaction, id };
   }
 
@@ -134,9 +134,9 @@ export class PreparedEvents {
     if (topic === undefined) return;
     const hasOffset = change.foreseen !== undefined && change.kind === "publish";
     const ids = hasOffset ? undefined : eventIdsOf(this.#parts.model, change);
-    if (hasOffset) branch.hold(nameOfOffsets(topic.id));
-    if (ids === undefined) branch.hold(...namesOfTopic(topic.id));
-    for (const id of ids ?? []) branch.hold(nameOfEvent(topic.id, String(id)));
+    if (hasOffset) branch.hold(offsetsLockName(topic.id));
+    if (ids === undefined) branch.hold(...topicLockRange(topic.id));
+    for (const id of ids ?? []) branch.hold(eventLockName(topic.id, String(id)));
   }
 
   /** Throws CONFLICT unless the change belongs on this shard. */
@@ -151,7 +151,7 @@ export class PreparedEvents {
     const topic = origin === undefined ? named : catalog.byId(origin.topicId);
     const isOpen = topic === undefined ? links.own === META_SHARD : topic.away === undefined;
     if (isOpen && String(topic?.held) === String(change.partitions)) return topic;
-    throw voided(topicsBusy);
+    throw abortedError(reasonTopicsChanged);
   }
 
   #commit(tx: Transaction, all: StoredChanges): void {
@@ -173,7 +173,7 @@ export class PreparedEvents {
     return tx.atFinish(FINISHER, encodeChanges({ ...all, changes }));
   }
 
-  #try(tx: Transaction, { changes }: Pick<ChangeRequest, "changes">): ChangeResult[] {
+  #try(tx: Transaction, { changes }: Pick<EventChangeRequest, "changes">): ChangeResult[] {
     const results: ChangeResult[] = [];
     try {
       tx.savepoint(() => {
@@ -195,7 +195,8 @@ export class PreparedEvents {
     if (name !== undefined) this.#parts.host.namespaces.check(tx, { id, name });
     this.#topicOf(change);
     const result = this.#resultOf(tx, change);
-    if (foreseen !== undefined && gist(foreseen) !== gist(result)) throw voided(topicsBusy);
+    if (foreseen !== undefined && comparableResult(foreseen) !== comparableResult(result))
+      throw abortedError(reasonTopicsChanged);
     if (expected !== undefined && change.kind === "publish") {
       checkExpected(expected, must(result.receipt).duplicate, change.event);
     }
@@ -230,6 +231,6 @@ export class PreparedEvents {
  * Returns a comparable form of a result, without fields that change over time, such as the state of
  * a replaced event.
  */
-function gist({ receipt, count, error }: ChangeResult): string {
+function comparableResult({ receipt, count, error }: ChangeResult): string {
   return String([receipt?.partition, receipt?.offset, receipt?.duplicate, count, error?.code]);
 }

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bytesField } from "../../base/protobuf.ts";
-import { eventsOf, joinShares, sharesOf, topicsOf } from "./publish-call.ts";
+import {
+  eventsOfPublish,
+  mergePublishParts,
+  splitPublish,
+  topicsOfPublish,
+} from "./publish-call.ts";
 import type { PublishCall } from "./publish-call.ts";
 
 const topics = ["a", "a", "b", undefined, "a", "ab"];
@@ -15,16 +20,18 @@ const batchOf = (own: readonly Buffer[]): PublishCall => {
 };
 
 test("the topics of a request are found in events and in their bytes", () => {
-  assert.deepEqual(topicsOf(batchOf(events)), ["a", "b", "", "ab"]);
+  assert.deepEqual(topicsOfPublish(batchOf(events)), ["a", "b", "", "ab"]);
   const objects = ["a", "b", "a"].map((topic) => ({ topic, id: "1", payload: "x" }));
-  assert.deepEqual(topicsOf({ call: "publishBatch", args: [objects] }), ["a", "b"]);
-  assert.deepEqual(topicsOf({ call: "publishEncoded", args: [bytesField(4, "ä")] }), ["ä"]);
-  assert.throws(() => topicsOf({ call: "publishBatchEncoded", args: [Buffer.from([0xff])] }));
+  assert.deepEqual(topicsOfPublish({ call: "publishBatch", args: [objects] }), ["a", "b"]);
+  assert.deepEqual(topicsOfPublish({ call: "publishEncoded", args: [bytesField(4, "ä")] }), ["ä"]);
+  assert.throws(() =>
+    topicsOfPublish({ call: "publishBatchEncoded", args: [Buffer.from([0xff])] }),
+  );
 });
 
 test("the parts of a split request keep the order of the events and the options", () => {
   const request = batchOf(events);
-  const shares = sharesOf(request, eventsOf(request, 0), [1, 1, 2, 0, 1, 2]);
+  const shares = splitPublish(request, eventsOfPublish(request, 0), [1, 1, 2, 0, 1, 2]);
   assert.deepEqual(
     shares.map(({ target, positions }) => [target, ...positions].join(" ")),
     ["1 0 1 4", "2 2 5", "0 3"],
@@ -40,8 +47,11 @@ test("errors get their positions in the whole batch, and a failed part fails the
     return Promise.resolve({ published: 1, duplicates: 0, errors, firstOffset: 3, lastOffset: 3 });
   };
   const shares = [{ positions: [0, 3] }, { positions: [1, 2] }];
-  const joined = await joinShares(shares, [receipt(1), receipt(0)]);
+  const joined = await mergePublishParts(shares, [receipt(1), receipt(0)]);
   assert.ok("errors" in joined);
   assert.deepEqual([joined.published, ...joined.errors.map(({ index }) => index)], [2, 1, 3]);
-  await assert.rejects(joinShares(shares, [Promise.reject(new Error("no")), receipt(0)]), /no/);
+  await assert.rejects(
+    mergePublishParts(shares, [Promise.reject(new Error("no")), receipt(0)]),
+    /no/,
+  );
 });

@@ -12,7 +12,7 @@ import type {
   PublishOptions,
   PublishReceipt,
 } from "../../engine/events/events-api.ts";
-import type { ArgumentsOf } from "./topic-calls.ts";
+import type { TopicCallArguments } from "./topic-calls.ts";
 
 const EVENTS = 1;
 const TOPIC = 4;
@@ -21,13 +21,13 @@ const EVENT_TAG = 0x0a;
 type PublishName = "publish" | "publishEncoded" | "publishBatch" | "publishBatchEncoded";
 
 export type PublishCall = {
-  [Name in PublishName]: { readonly call: Name; readonly args: ArgumentsOf<Name> };
+  [Name in PublishName]: { readonly call: Name; readonly args: TopicCallArguments<Name> };
 }[PublishName];
 
-export type Receipt = PublishReceipt | BatchReceipt;
+export type AnyPublishReceipt = PublishReceipt | BatchReceipt;
 
 /** The events of a request that go to the same target. */
-export interface Share<Target> {
+export interface PublishPart<Target> {
   readonly target: Target;
   /** The positions of these events in the whole request. */
   readonly positions: readonly number[];
@@ -40,7 +40,7 @@ const list = new EventList();
  * Returns the distinct topics of a request, including values that are not valid names. Throws
  * INVALID_ARGUMENT.
  */
-export function topicsOf({ call, args }: PublishCall): readonly unknown[] {
+export function topicsOfPublish({ call, args }: PublishCall): readonly unknown[] {
   if (call === "publish") return [args[0]?.topic];
   if (call === "publishBatch") {
     return Array.isArray(args[0]) ? [...new Set(args[0].map((event) => event?.topic))] : [];
@@ -86,7 +86,7 @@ function topicIn(event: FieldReader): readonly [start: number, end: number] {
  * Parses the request's events into a shared list, which is valid until the next call. Throws the
  * errors that the publish would.
  */
-export function eventsOf({ call, args }: PublishCall, now: number): EventList {
+export function eventsOfPublish({ call, args }: PublishCall, now: number): EventList {
   if (call === "publish") list.encodeAll([args[0]], now);
   else if (call === "publishBatch") list.encodeAll(args[0], now);
   else if (call === "publishBatchEncoded") list.scanBatch(args[0]);
@@ -100,11 +100,11 @@ export function eventsOf({ call, args }: PublishCall, now: number): EventList {
 }
 
 /** Splits a request by target. `targets` has one entry for each of the request's `events`. */
-export function sharesOf<Target>(
+export function splitPublish<Target>(
   request: PublishCall,
   events: EventList,
   targets: readonly Target[],
-): Share<Target>[] {
+): PublishPart<Target>[] {
   const all = new Map<Target, number[]>();
   for (const [at, target] of targets.entries()) {
     pushTo(all, target, at);
@@ -145,10 +145,10 @@ function batchOf(events: EventList, positions: readonly number[], options: Buffe
 }
 
 /** Waits for all parts of a split request, and merges their receipts. */
-export async function joinShares(
-  shares: readonly Pick<Share<unknown>, "positions">[],
-  sent: readonly Promise<Receipt>[],
-): Promise<Receipt> {
+export async function mergePublishParts(
+  shares: readonly Pick<PublishPart<unknown>, "positions">[],
+  sent: readonly Promise<AnyPublishReceipt>[],
+): Promise<AnyPublishReceipt> {
   const [only, other] = sent;
   if (only !== undefined && other === undefined) return only;
   const receipts = (await allApplied(sent)) as BatchReceipt[];

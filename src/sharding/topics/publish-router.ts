@@ -9,32 +9,37 @@ import type { EventList } from "../../models/events/messages/event-list.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { eventsOf, joinShares, sharesOf, topicsOf } from "./publish-call.ts";
-import type { PublishCall, Receipt, Share } from "./publish-call.ts";
-import type { SharedPlaces } from "./shared-places.ts";
-import { isNewTopic, shardOf } from "./topic-place.ts";
-import type { TopicPlace } from "./topic-place.ts";
+import {
+  eventsOfPublish,
+  mergePublishParts,
+  splitPublish,
+  topicsOfPublish,
+} from "./publish-call.ts";
+import type { PublishCall, AnyPublishReceipt, PublishPart } from "./publish-call.ts";
+import type { TopicLocations } from "./shared-places.ts";
+import { isNewTopic, shardOfPartition } from "./topic-place.ts";
+import type { TopicLocation } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
 /** A shard number, or a topic whose events the meta shard must check for duplicates. */
-type Target = number | TopicPlace;
+type Target = number | TopicLocation;
 
-export interface RouterParts {
+export interface PublishRouterParts {
   readonly clock: Clock;
   readonly routes: TopicRoutes;
-  readonly places: SharedPlaces;
-  /** Creates missing topics. See NewTopics.create(). */
+  readonly places: TopicLocations;
+  /** Creates missing topics. See NewTopicPlacer.create(). */
   readonly create: (refs: readonly TopicRef[]) => Promise<void>;
-  readonly check: (topic: TopicPlace, request: PublishCall) => Promise<Receipt>;
+  readonly check: (topic: TopicLocation, request: PublishCall) => Promise<AnyPublishReceipt>;
 }
 
-export interface Sender {
+export interface PublishSender {
   readonly namespaceId: number;
-  readonly send: (shard: number, request: PublishCall) => Promise<Receipt>;
+  readonly send: (shard: number, request: PublishCall) => Promise<AnyPublishReceipt>;
 }
 
 export class PublishRouter {
-  readonly #parts: RouterParts;
+  readonly #parts: PublishRouterParts;
   /**
    * The number of requests that the meta shard is checking, by topic id. Later requests must not
    * overtake them.
@@ -46,14 +51,14 @@ export class PublishRouter {
    */
   readonly #waiting = new Map<string, Promise<unknown>>();
 
-  constructor(parts: RouterParts) {
+  constructor(parts: PublishRouterParts) {
     this.#parts = parts;
   }
 
-  async publish(request: PublishCall, sender: Sender): Promise<Receipt> {
+  async publish(request: PublishCall, sender: PublishSender): Promise<AnyPublishReceipt> {
     const { places } = this.#parts;
     const { namespaceId } = sender;
-    const names = topicsOf(request);
+    const names = topicsOfPublish(request);
     const hasNew = names.some((name) => isNewTopic(places.find(namespaceId, name)));
     const send = () => this.#send(request, sender, names);
     if (!hasNew && this.#waiting.size === 0) return send();
@@ -72,7 +77,7 @@ export class PublishRouter {
   /** Only a valid event creates its topic. */
   async #create(request: PublishCall, namespaceId: number): Promise<void> {
     const { clock, create } = this.#parts;
-    const { bytes, count, error, topicStart, topicEnd } = eventsOf(request, clock.now());
+    const { bytes, count, error, topicStart, topicEnd } = eventsOfPublish(request, clock.now());
     const names = new Set<string>();
     for (let at = 0; at < count; at++) {
       if (error[at] !== eventError.none) continue;
@@ -81,31 +86,38 @@ export class PublishRouter {
     await create(Array.from(names, (name) => topicRef(namespaceId, name)));
   }
 
-  async #send(request: PublishCall, sender: Sender, names: readonly unknown[]): Promise<Receipt> {
+  async #send(
+    request: PublishCall,
+    sender: PublishSender,
+    names: readonly unknown[],
+  ): Promise<AnyPublishReceipt> {
     const { routes, places } = this.#parts;
     const { namespaceId, send } = sender;
     const topics = () => names.map((name) => places.find(namespaceId, name));
-    let receipt: Promise<Receipt> | undefined;
+    let receipt: Promise<AnyPublishReceipt> | undefined;
     await routes.run({ topics, isPublish: true }, () => {
       const shares = this.#divide(request, topics());
       const sent = shares.map(({ target, request: own }) => {
         return typeof target === "number" ? send(target, own) : this.#check(target, own);
       });
-      (receipt = joinShares(shares, sent)).catch(() => {});
+      (receipt = mergePublishParts(shares, sent)).catch(() => {});
       // Leave out the checked parts: a check may need a move, which waits for running calls and
       // would deadlock.
       return Promise.allSettled(sent.filter((_, at) => typeof shares[at]?.target === "number"));
     });
-    return receipt as Promise<Receipt>;
+    return receipt as Promise<AnyPublishReceipt>;
   }
 
-  #divide(request: PublishCall, topics: readonly (TopicPlace | undefined)[]): Share<Target>[] {
+  #divide(
+    request: PublishCall,
+    topics: readonly (TopicLocation | undefined)[],
+  ): PublishPart<Target>[] {
     const wholes = new Set(topics.map((topic) => this.#targetOf(topic)));
     const [only] = wholes.size === 0 ? [META_SHARD] : wholes;
     if (only !== undefined && wholes.size <= 1) return [{ target: only, positions: [], request }];
-    const events = eventsOf(request, this.#parts.clock.now());
+    const events = eventsOfPublish(request, this.#parts.clock.now());
     const own = topicsOfEvents(events, topics);
-    const checked = new Set<TopicPlace>();
+    const checked = new Set<TopicLocation>();
     for (const [at, topic] of own.entries()) {
       const isPlain = events.priority[at] === 0 && events.placement[at] === events.hash1[at];
       if (topic?.homes !== undefined && !isPlain) checked.add(topic);
@@ -114,19 +126,19 @@ export class PublishRouter {
       if (topic === undefined) return META_SHARD;
       if (checked.has(topic)) return topic;
       const partition = (events.placement[at] as number) % (topic.homes?.length ?? 1);
-      return this.#targetOf(topic) ?? shardOf(topic, partition);
+      return this.#targetOf(topic) ?? shardOfPartition(topic, partition);
     });
-    return sharesOf(request, events, targets);
+    return splitPublish(request, events, targets);
   }
 
   /** Returns the target for all events of the topic, or undefined if it depends on the event. */
-  #targetOf(topic: TopicPlace | undefined): Target | undefined {
+  #targetOf(topic: TopicLocation | undefined): Target | undefined {
     if (topic !== undefined && this.#checking.has(topic.id)) return topic;
-    if (topic?.homes === undefined) return shardOf(topic);
+    if (topic?.homes === undefined) return shardOfPartition(topic);
     return topic.isKeyless ? undefined : topic;
   }
 
-  async #check(topic: TopicPlace, request: PublishCall): Promise<Receipt> {
+  async #check(topic: TopicLocation, request: PublishCall): Promise<AnyPublishReceipt> {
     const count = (by: number): void => {
       const open = (this.#checking.get(topic.id) ?? 0) + by;
       if (open === 0) this.#checking.delete(topic.id);
@@ -142,10 +154,10 @@ export class PublishRouter {
 }
 
 /** Returns the topic of each event, or undefined for an invalid event or a new topic. */
-function topicsOfEvents(events: EventList, topics: readonly (TopicPlace | undefined)[]) {
+function topicsOfEvents(events: EventList, topics: readonly (TopicLocation | undefined)[]) {
   const { bytes, count, error, topicStart, topicEnd } = events;
   const byName = new Map(topics.map((topic) => [topic?.name, topic]));
-  const own: (TopicPlace | undefined)[] = [];
+  const own: (TopicLocation | undefined)[] = [];
   for (let at = 0; at < count; at++) {
     if (error[at] !== eventError.none) own.push(undefined);
     else if (topics.length === 1) own.push(topics[0]);

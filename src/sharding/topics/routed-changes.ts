@@ -25,29 +25,34 @@ import { batchKeys } from "../../models/events/results/batch-rows.ts";
 import { within } from "../../ports/sleep.ts";
 import { activeTrace } from "../../ports/trace-context.ts";
 import { invalidWriteError } from "../../shard/operation.ts";
-import type { FoundLocks } from "../keys/found-locks.ts";
-import type { TopicNeeds } from "../keys/several-keys.ts";
-import { notDone, notRun, topicsBusy, voided } from "../links/own-shard.ts";
-import type { Committed } from "../transactions/branch-messages.ts";
+import type { DiscoveredLocks } from "../keys/found-locks.ts";
+import type { TopicLockRequest } from "../keys/several-keys.ts";
+import {
+  unknownToAborted,
+  abortToNotRun,
+  reasonTopicsChanged,
+  abortedError,
+} from "../links/own-shard.ts";
+import type { CommitResult } from "../transactions/branch-messages.ts";
 import type { Coordinator } from "../transactions/coordinator.ts";
-import type { Deferred } from "../transactions/cross-shard-transaction.ts";
+import type { DeferredChanges } from "../transactions/cross-shard-transaction.ts";
 import type { PreparedEvents } from "./prepared-events.ts";
-import { isElsewhere } from "./shared-places.ts";
-import type { SharedPlaces } from "./shared-places.ts";
+import { isRemoteTopic } from "./shared-places.ts";
+import type { TopicLocations } from "./shared-places.ts";
 import { batchChanges, changeByShard, topicNameOf } from "./topic-change.ts";
 import type { ChangeResult, ShardChange, TopicChange } from "./topic-change.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { isNewTopic, shardsOf } from "./topic-place.ts";
-import type { TopicPlace } from "./topic-place.ts";
+import { isNewTopic, shardsOfTopic } from "./topic-place.ts";
+import type { TopicLocation } from "./topic-place.ts";
 import type { PlacementCalls } from "./topic-placer.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
 /** The maximum size of the changes, which equals the write limit of any interactive transaction. */
 const BYTES_MAX = 64 * 1024 * 1024;
 
-export interface ChangesParts extends TopicParts {
+export interface RoutedChangesParts extends TopicParts {
   readonly routes: TopicRoutes;
-  readonly places: SharedPlaces;
+  readonly places: TopicLocations;
   readonly preparedEvents: PreparedEvents;
   readonly placement: LinkService<PlacementCalls>;
 }
@@ -63,12 +68,12 @@ export interface AddedChange {
 
 type Shares = Map<number, (readonly [AddedChange, ShardChange])[]>;
 
-export class RoutedChanges implements Deferred {
-  readonly #parts: ChangesParts;
+export class RoutedChanges implements DeferredChanges {
+  readonly #parts: RoutedChangesParts;
   readonly #coordinator: Coordinator;
   readonly #isLocked: boolean;
   readonly #isUpgrading: boolean;
-  readonly #names: TopicNeeds["names"];
+  readonly #names: TopicLockRequest["names"];
   readonly #added: AddedChange[] = [];
   /** Changes that are not sent, but whose topics must also be ready at commit. */
   readonly #mentioned: TopicChange[] = [];
@@ -77,7 +82,7 @@ export class RoutedChanges implements Deferred {
   readonly #awaited: { shard: number; link: unknown; name: string; heard: Promise<true> }[] = [];
   #bytes = 0;
 
-  constructor(parts: ChangesParts, coordinator: Coordinator, found?: FoundLocks) {
+  constructor(parts: RoutedChangesParts, coordinator: Coordinator, found?: DiscoveredLocks) {
     this.#parts = parts;
     this.#coordinator = coordinator;
     this.#isLocked = coordinator.isLocked;
@@ -124,11 +129,13 @@ export class RoutedChanges implements Deferred {
     } = this.#parts;
     const find = () => places.find(namespaceId, topic);
     const ref = topicRef(namespaceId, topic);
-    const ask = (place: TopicPlace | undefined) => {
-      return Promise.all(shardsOf(place).map((shard) => service.call(shard, "isKnown", ref, id)));
+    const ask = (place: TopicLocation | undefined) => {
+      return Promise.all(
+        shardsOfTopic(place).map((shard) => service.call(shard, "isKnown", ref, id)),
+      );
     };
     const known = this.#isUpgrading ? find() : undefined;
-    if (known !== undefined && isElsewhere(known)) {
+    if (known !== undefined && isRemoteTopic(known)) {
       this.mention({ kind: "publish", namespaceId, event, options: {} });
       if (this.#isLocked) this.#fail();
       await this.#ready().catch((error: unknown) => this.#fail(error));
@@ -153,7 +160,7 @@ export class RoutedChanges implements Deferred {
     added.isForeseen = true;
   }
 
-  async committing(commit: () => Promise<Committed>): Promise<Committed> {
+  async committing(commit: () => Promise<CommitResult>): Promise<CommitResult> {
     const { preparedEvents, placement, shard } = this.#parts;
     const created = this.#newTopics();
     try {
@@ -164,20 +171,21 @@ export class RoutedChanges implements Deferred {
     } catch (error) {
       if (this.#coordinator.deferred === this) this.#coordinator.rollback();
       const isStarted = [...this.#batches].some((name) => shard.tip.get(name) !== undefined);
-      if (isStarted && isCronosError(error, "ALREADY_EXISTS")) throw voided(topicsBusy);
-      throw this.#isLocked ? notRun(error) : error;
+      if (isStarted && isCronosError(error, "ALREADY_EXISTS"))
+        throw abortedError(reasonTopicsChanged);
+      throw this.#isLocked ? abortToNotRun(error) : error;
     } finally {
       for (const { name } of this.#awaited) preparedEvents.listeners.delete(name);
     }
   }
 
-  async #route(commit: () => Promise<Committed>): Promise<Committed> {
+  async #route(commit: () => Promise<CommitResult>): Promise<CommitResult> {
     const { routes } = this.#parts;
     const place = { topics: this.#topics };
-    const work = async (): Promise<Committed | undefined> => {
+    const work = async (): Promise<CommitResult | undefined> => {
       const shares = this.#shares(this.#added);
       if (shares === undefined) return undefined;
-      await this.#send(shares).catch((error: unknown) => Promise.reject(notDone(error)));
+      await this.#send(shares).catch((error: unknown) => Promise.reject(unknownToAborted(error)));
       this.#checkOpen();
       return commit();
     };
@@ -221,7 +229,7 @@ export class RoutedChanges implements Deferred {
       (answer) => {
         if (answer.busy === undefined) return answer;
         this.#names.set(shard, answer.busy);
-        throw voided(topicsBusy);
+        throw abortedError(reasonTopicsChanged);
       },
       (error: unknown) => this.#fail(error),
     );
@@ -261,8 +269,8 @@ export class RoutedChanges implements Deferred {
   #partsOf(change: TopicChange) {
     const topic = this.#topicOf(change);
     // The earlier release could not finish prepared changes.
-    if (this.#isUpgrading && topic !== undefined && isElsewhere(topic)) return undefined;
-    if (change.avoidsMeta === true && shardsOf(topic).includes(META_SHARD)) return undefined;
+    if (this.#isUpgrading && topic !== undefined && isRemoteTopic(topic)) return undefined;
+    if (change.avoidsMeta === true && shardsOfTopic(topic).includes(META_SHARD)) return undefined;
     return changeByShard(change, topic, this.#parts.clock.now());
   }
 
@@ -276,7 +284,7 @@ export class RoutedChanges implements Deferred {
       for (const id of ids) await placement.call(META_SHARD, "gather", id);
       if (created.length > 0) await placement.call(META_SHARD, "settled", created);
     } catch (error) {
-      throw notDone(error);
+      throw unknownToAborted(error);
     }
     await routes.run({ topics: this.#topics }, async () => {});
   }
@@ -298,18 +306,18 @@ export class RoutedChanges implements Deferred {
 
   readonly #topics = () => [...new Set(this.#all.map((change) => this.#topicOf(change)))];
 
-  #topicOf(change: TopicChange): TopicPlace | undefined {
+  #topicOf(change: TopicChange): TopicLocation | undefined {
     const { places } = this.#parts;
     if (change.kind !== "settle") return places.find(change.namespaceId, topicNameOf(change));
     return places.byId(claimedOrigin(change.deliveryId)?.topicId ?? 0);
   }
 
   #checkOpen(): void {
-    if (this.#coordinator.deferred !== this) throw voided("its client has disconnected");
+    if (this.#coordinator.deferred !== this) throw abortedError("its client has disconnected");
   }
 
-  #fail(error: unknown = voided(topicsBusy)): never {
+  #fail(error: unknown = abortedError(reasonTopicsChanged)): never {
     this.#checkOpen();
-    return this.#coordinator.fail(notDone(error));
+    return this.#coordinator.fail(unknownToAborted(error));
   }
 }

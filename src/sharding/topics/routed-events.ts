@@ -15,20 +15,21 @@ import type {
 import type { EventCounts } from "../../engine/events/event-counts.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
 import { DirectEvents } from "./direct-events.ts";
-import type { DirectParts } from "./direct-events.ts";
+import type { DirectEventsParts } from "./direct-events.ts";
 import { DividedTopic } from "./divided-topic.ts";
-import type { DividedParts } from "./divided-topic.ts";
-import { addedUp, joinedBy, joinGroups, joinTopics } from "./join-parts.ts";
-import type { NewTopics } from "./new-topics.ts";
+import type { DividedTopicParts } from "./divided-topic.ts";
+import { sumFields, mergeByKey, mergeGroupInfo, mergeTopicInfo } from "./join-parts.ts";
+import type { NewTopicPlacer } from "./new-topics.ts";
 import type { OutboxSender } from "./outbox-sender.ts";
 import { RoutedReplay } from "./routed-replay.ts";
 import { RoutedSubscription } from "./routed-subscription.ts";
-import type { ArgumentsOf, CallName, ResultOf } from "./topic-calls.ts";
-import { byShard, isNewTopic, shardOf, shardsOf } from "./topic-place.ts";
+import type { TopicCallArguments, TopicCallName, TopicCallResult } from "./topic-calls.ts";
+import { topicsByShard, isNewTopic, shardOfPartition, shardsOfTopic } from "./topic-place.ts";
 import type { TopicPlacer } from "./topic-placer.ts";
 
-export interface RoutingParts extends DirectParts, Pick<DividedParts, "topicParts"> {
-  readonly placer: Pick<TopicPlacer, "gather"> & Pick<NewTopics, "create" | "settled">;
+export interface RoutedEventsParts
+  extends DirectEventsParts, Pick<DividedTopicParts, "topicParts"> {
+  readonly placer: Pick<TopicPlacer, "gather"> & Pick<NewTopicPlacer, "create" | "settled">;
   readonly outboxes: Pick<OutboxSender, "catchUp">;
 }
 
@@ -42,18 +43,18 @@ type Listing = "listTopics" | "listGroups" | "getGroup" | "listPartitions";
 
 /** Has a method for each operation that the operation table marks with `at: "custom"`. */
 export class RoutedEvents extends DirectEvents {
-  readonly #parts: RoutingParts;
+  readonly #parts: RoutedEventsParts;
 
-  constructor(parts: RoutingParts, local: EventsService) {
+  constructor(parts: RoutedEventsParts, local: EventsService) {
     super(parts, local);
     this.#parts = parts;
   }
 
-  override async cancel(...args: ArgumentsOf<"cancelEvents">) {
+  override async cancel(...args: TopicCallArguments<"cancelEvents">) {
     return (await this.at(args[0].topic, "cancelEvents", args)).changed;
   }
 
-  override async reschedule(...args: ArgumentsOf<"rescheduleEvents">) {
+  override async reschedule(...args: TopicCallArguments<"rescheduleEvents">) {
     return (await this.at(args[0].topic, "rescheduleEvents", args)).changed;
   }
 
@@ -68,7 +69,7 @@ export class RoutedEvents extends DirectEvents {
     return wasThere;
   }
 
-  async limitGroup(...args: ArgumentsOf<"limitGroup">) {
+  async limitGroup(...args: TopicCallArguments<"limitGroup">) {
     const topic = this.#find(args[1]);
     // Group limits apply across all partitions, so they need the topic on one shard.
     const isLimited = Object.keys(args[2] ?? {}).length > 0;
@@ -76,7 +77,7 @@ export class RoutedEvents extends DirectEvents {
     return this.at(args[1], "limitGroup", args);
   }
 
-  async schedule(...args: ArgumentsOf<"schedule">) {
+  async schedule(...args: TopicCallArguments<"schedule">) {
     const topic = this.#find(args[0].topic);
     if (topic !== undefined) await this.#parts.placer.gather(topic);
     return this.at(args[0].topic, "schedule", args);
@@ -89,7 +90,7 @@ export class RoutedEvents extends DirectEvents {
     return [...own, ...others.flat()].sort((a, b) => idOf(a.topic) - idOf(b.topic));
   }
 
-  async setFailurePolicy(...[name, policy]: ArgumentsOf<"setFailurePolicy">) {
+  async setFailurePolicy(...[name, policy]: TopicCallArguments<"setFailurePolicy">) {
     const target = policy.deadLetterTopic;
     // The earlier release has no outbox.
     for (const each of target && this.#parts.places.isUpgrading ? [name, target] : []) {
@@ -102,7 +103,7 @@ export class RoutedEvents extends DirectEvents {
     else await this.#parts.placer.settled([topicRef(this.#namespaceId, target)]);
   }
 
-  async configureTopic(...[name, settings]: ArgumentsOf<"configureTopic">) {
+  async configureTopic(...[name, settings]: TopicCallArguments<"configureTopic">) {
     const ref = topicRef(this.#namespaceId, name);
     if (isNewTopic(this.#find(name))) await this.#parts.placer.create([ref], settings);
     return this.at(name, "configureTopic", [name, settings]);
@@ -112,12 +113,12 @@ export class RoutedEvents extends DirectEvents {
    * Delivers the outboxes first, so that a client that has seen a child finish finds it counted in
    * the batch.
    */
-  async getBatch(...args: ArgumentsOf<"getBatch">) {
+  async getBatch(...args: TopicCallArguments<"getBatch">) {
     await this.#parts.outboxes.catchUp();
     return this.local.getBatch(...args);
   }
 
-  async listBatchChildren(...args: ArgumentsOf<"listBatchChildren">) {
+  async listBatchChildren(...args: TopicCallArguments<"listBatchChildren">) {
     const batch = await this.local.getBatch(args[0].id);
     if (batch !== undefined && !isJoined(batch)) await this.#parts.outboxes.catchUp();
     return this.local.listBatchChildren(...args);
@@ -127,13 +128,13 @@ export class RoutedEvents extends DirectEvents {
    * Waits for an event's result. Only the reads count as routed calls, which a move waits for; a
    * move ends the wait instead.
    */
-  result(...[name, id, options = {}]: ArgumentsOf<"result">) {
+  result(...[name, id, options = {}]: TopicCallArguments<"result">) {
     const read = () => this.at(name, "result", [name, id]);
     return awaitResult(this.scope.parts.options.clock, options, async (leftMs) => {
       const value = await read();
       if (leftMs === 0 || endsWait(value, options)) return value;
       const wait = { ...options, waitMs: Math.min(leftMs, REMOTE_WAIT_MS_MAX) };
-      const waits = shardsOf(this.#find(name)).map((shard) => {
+      const waits = shardsOfTopic(this.#find(name)).map((shard) => {
         const signal = shard === META_SHARD ? options.signal : undefined;
         return this.on(shard, "result", [name, id, { ...wait, signal }]);
       });
@@ -161,17 +162,17 @@ export class RoutedEvents extends DirectEvents {
   }
 
   async listTopics() {
-    return joinedBy(await this.#list("listTopics", []), ({ topic }) => topic, joinTopics);
+    return mergeByKey(await this.#list("listTopics", []), ({ topic }) => topic, mergeTopicInfo);
   }
 
   async getGroup(group: string) {
-    return joinedBy(await this.#list("getGroup", [group]), ({ topic }) => topic, joinGroups);
+    return mergeByKey(await this.#list("getGroup", [group]), ({ topic }) => topic, mergeGroupInfo);
   }
 
   async listGroups(topic?: string) {
     if (topic !== undefined) return this.at(topic, "listGroups", [topic]);
     const parts = await this.#list("listGroups", []);
-    return joinedBy(parts, (each) => [each.topic, each.group], joinGroups);
+    return mergeByKey(parts, (each) => [each.topic, each.group], mergeGroupInfo);
   }
 
   async listPartitions(topic?: string) {
@@ -181,18 +182,18 @@ export class RoutedEvents extends DirectEvents {
 
   async schedulerStatus(partition?: number) {
     const [own, others] = await this.#everywhere("schedulerStatus", [partition]);
-    return addedUp(own, others, ["pending", "ready"]);
+    return sumFields(own, others, ["pending", "ready"]);
   }
 
-  async runRetention(...[options = {}]: ArgumentsOf<"runRetention">) {
+  async runRetention(...[options = {}]: TopicCallArguments<"runRetention">) {
     if (options.topic !== undefined) return this.at(options.topic, "runRetention", [options]);
     const [own, others] = await this.#everywhere("runRetention", [options]);
-    return addedUp(own, others, ["eventsRemoved", "bytesFreed", "eventsHeldBack"]);
+    return sumFields(own, others, ["eventsRemoved", "bytesFreed", "eventsHeldBack"]);
   }
 
   override async countsOfTopics(): Promise<EventCounts> {
     const [own, others] = await this.#everywhere("countsOfTopics", []);
-    return addedUp(own, others, countsOfShards);
+    return sumFields(own, others, perShardCountNames);
   }
 
   get #namespaceId(): number {
@@ -208,11 +209,15 @@ export class RoutedEvents extends DirectEvents {
     return this.#parts.model.catalog.find(topicRef(this.#namespaceId, name));
   }
 
-  at<Name extends CallName>(topic: string | undefined, name: Name, args: ArgumentsOf<Name>) {
-    const work = async (found: Topic | undefined): Promise<ResultOf<Name>> => {
-      if (found?.homes === undefined) return this.on(shardOf(found), name, args);
+  at<Name extends TopicCallName>(
+    topic: string | undefined,
+    name: Name,
+    args: TopicCallArguments<Name>,
+  ) {
+    const work = async (found: Topic | undefined): Promise<TopicCallResult<Name>> => {
+      if (found?.homes === undefined) return this.on(shardOfPartition(found), name, args);
       const divided = new DividedTopic(found, { ...this.#parts, on: this.on.bind(this) });
-      return divided.run(name, args) as Promise<ResultOf<Name>>;
+      return divided.run(name, args) as Promise<TopicCallResult<Name>>;
     };
     const isNew = typeof topic === "string" && isNewTopic(this.#find(topic));
     const done = this.#parts.routes.at(() => this.#find(topic), work);
@@ -242,7 +247,7 @@ export class RoutedEvents extends DirectEvents {
    * Runs a call on the meta shard, and on every other shard that has visible topics of the
    * namespace.
    */
-  #everywhere<Name extends CallName>(name: Name, args: ArgumentsOf<Name>) {
+  #everywhere<Name extends TopicCallName>(name: Name, args: TopicCallArguments<Name>) {
     const { routes, model, calls, links } = this.#parts;
     return routes.run({ topics: () => undefined }, async () => {
       const namespaceId = this.#namespaceId;
@@ -250,7 +255,7 @@ export class RoutedEvents extends DirectEvents {
       const shown = away.filter((topic) => {
         return topic.namespaceId === namespaceId && this.scope.isVisible?.(topic.name) !== false;
       });
-      const elsewhere = [...byShard(shown)].filter(([shard]) => shard !== META_SHARD);
+      const elsewhere = [...topicsByShard(shown)].filter(([shard]) => shard !== META_SHARD);
       const others = elsewhere.map(async ([shard, topics]) => {
         await links.whenUp(shard);
         return calls.call(
@@ -269,8 +274,8 @@ export class RoutedEvents extends DirectEvents {
    * Collects a listing from all shards, in the meta shard's order of topics. The parts of a divided
    * topic are not merged.
    */
-  async #list<Name extends Listing>(name: Name, args: ArgumentsOf<Name>) {
-    type Item = ResultOf<Name>[number];
+  async #list<Name extends Listing>(name: Name, args: TopicCallArguments<Name>) {
+    type Item = TopicCallResult<Name>[number];
     const [own, others] = await this.#everywhere(name, args);
     const theirs = (others as readonly (readonly Item[])[]).flat();
     if (theirs.length === 0) return own;
@@ -288,7 +293,7 @@ export class RoutedEvents extends DirectEvents {
 /**
  * The counts that are summed over all shards. The meta shard knows the remaining counts by itself.
  */
-export const countsOfShards = [
+export const perShardCountNames = [
   "subscriptions",
   "schedules",
   "eventsPending",

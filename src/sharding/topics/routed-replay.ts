@@ -10,7 +10,7 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { EncodedEvent } from "../../engine/events/encoded-events.ts";
 import type { ReplayOptions } from "../../engine/events/events-api.ts";
 import type { StreamParts } from "./routed-subscription.ts";
-import { homesOf, shardsOf } from "./topic-place.ts";
+import { partitionShardsOf, shardsOfTopic } from "./topic-place.ts";
 
 /** The current page from one shard. An empty page means that the shard has no more events. */
 interface Source {
@@ -88,7 +88,7 @@ export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
     return routes.run({ topics: () => [model.catalog.find(ref)], isWait: true }, async () => {
       if (this.#isOver) return;
       const topic = model.catalog.get(ref);
-      const shards = shardsOf(topic, this.#options.partition);
+      const shards = shardsOfTopic(topic, this.#options.partition);
       this.#begun = { topic, homes: topic.homes, shards };
       this.#sources = shards.map((shard) => ({ shard, page: [], at: 0 }));
       routes.readers.set(topic.id, (routes.readers.get(topic.id) ?? 0) + 1);
@@ -106,7 +106,11 @@ export class RoutedReplay<Event> implements AsyncIterator<Event, undefined> {
     const now = begun && model.catalog.byId(begun.topic.id);
     if (now === undefined || (now === begun?.topic && now.homes === begun.homes)) return;
     // A follower keeps reloading its catalog, so compare the locations by value.
-    if (isCopy === true && String(homesOf(now)) === String(begun && homesOf(begun.topic))) return;
+    if (
+      isCopy === true &&
+      String(partitionShardsOf(now)) === String(begun && partitionShardsOf(begun.topic))
+    )
+      return;
     throw new CronosError("UNAVAILABLE", "Replay ended: its topic has moved to another shard");
   }
 

@@ -19,14 +19,14 @@ import type {
 } from "../../engine/events/encoded-events.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { DeliveryQueue } from "./delivery-queue.ts";
-import type { Leg } from "./delivery-queue.ts";
+import type { ShardSubscription } from "./delivery-queue.ts";
 import type { DividedGroups } from "./divided-groups.ts";
-import type { HostedStreams, News, Order } from "./hosted-streams.ts";
-import type { SharedPlaces } from "./shared-places.ts";
+import type { HostedStreams, TopicStreamMessage, SubscriptionCommand } from "./hosted-streams.ts";
+import type { TopicLocations } from "./shared-places.ts";
 import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { shardOf, shardsOf } from "./topic-place.ts";
-import type { TopicPlace } from "./topic-place.ts";
+import { shardOfPartition, shardsOfTopic } from "./topic-place.ts";
+import type { TopicLocation } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
 export interface StreamParts extends Pick<
@@ -34,14 +34,14 @@ export interface StreamParts extends Pick<
   "model" | "clock" | "links" | "random" | "isCopy"
 > {
   readonly routes: TopicRoutes;
-  readonly places: SharedPlaces;
+  readonly places: TopicLocations;
   readonly streams: HostedStreams;
   readonly calls: TopicCalls;
   readonly groups: DividedGroups;
   readonly namespaceId: number;
 }
 
-interface Wanted {
+interface SubscriptionRequest {
   readonly options: EncodedSubscribeOptions;
   readonly subscriber: EncodedSubscriber;
   readonly events: Pick<EncodedEventsApi, "settleEncoded">;
@@ -53,9 +53,9 @@ export class RoutedSubscription implements EncodedSubscription {
   subscriptionId: string;
   warning?: string;
   readonly #parts: StreamParts;
-  readonly #wanted: Wanted;
+  readonly #request: SubscriptionRequest;
   /** The per-shard subscriptions, by shard. */
-  readonly #legs = new Map<number, Leg>();
+  readonly #byShard = new Map<number, ShardSubscription>();
   readonly #queue: DeliveryQueue;
   #joining: Promise<void> | undefined;
   /** The combined member state from the shards that have closed the topic for a move. */
@@ -64,15 +64,15 @@ export class RoutedSubscription implements EncodedSubscription {
   #isOver = false;
   #credits: number | undefined;
 
-  private constructor(parts: StreamParts, wanted: Wanted) {
+  private constructor(parts: StreamParts, wanted: SubscriptionRequest) {
     this.#parts = parts;
-    this.#wanted = wanted;
+    this.#request = wanted;
     this.subscriptionId = wanted.options.subscriptionId ?? "";
     const isJoining = (): boolean => this.#joining !== undefined;
-    this.#queue = new DeliveryQueue({ ...parts, ...wanted, legs: this.#legs, isJoining });
+    this.#queue = new DeliveryQueue({ ...parts, ...wanted, legs: this.#byShard, isJoining });
   }
 
-  static async open(parts: StreamParts, wanted: Wanted): Promise<RoutedSubscription> {
+  static async open(parts: StreamParts, wanted: SubscriptionRequest): Promise<RoutedSubscription> {
     const subscription = new RoutedSubscription(parts, wanted);
     await subscription.#join(wanted.options).catch((error: unknown) => {
       subscription.#stop();
@@ -83,11 +83,11 @@ export class RoutedSubscription implements EncodedSubscription {
   }
 
   ack(deliveryId: string): Promise<number> {
-    return this.#wanted.events.settleEncoded(deliveryId, { ok: true });
+    return this.#request.events.settleEncoded(deliveryId, { ok: true });
   }
 
   nack(deliveryId: string, error: string): Promise<number> {
-    return this.#wanted.events.settleEncoded(deliveryId, { ok: false, error });
+    return this.#request.events.settleEncoded(deliveryId, { ok: false, error });
   }
 
   resume(): void {
@@ -96,7 +96,7 @@ export class RoutedSubscription implements EncodedSubscription {
 
   allow(credits: number): void {
     this.#credits = credits;
-    for (const leg of this.#legs.values()) leg.tell(["allow", credits]);
+    for (const leg of this.#byShard.values()) leg.tell(["allow", credits]);
   }
 
   occupied(handlers: number): void {
@@ -127,9 +127,9 @@ export class RoutedSubscription implements EncodedSubscription {
     return !this.#parts.places.runsEarlierRelease(META_SHARD);
   }
 
-  readonly #topic = (): TopicPlace | undefined => {
+  readonly #topic = (): TopicLocation | undefined => {
     const { places, namespaceId } = this.#parts;
-    return this.#isDirect ? places.find(namespaceId, this.#wanted.options.topic) : undefined;
+    return this.#isDirect ? places.find(namespaceId, this.#request.options.topic) : undefined;
   };
 
   async #join(options: EncodedSubscribeOptions): Promise<void> {
@@ -138,7 +138,7 @@ export class RoutedSubscription implements EncodedSubscription {
     await this.#joinOnce(options).catch(async (error: unknown) => {
       const ref = topicRef(namespaceId, options.topic);
       if (!isUnknown || !(await places.wasCreated(ref, error))) throw error;
-      this.#dropLegs();
+      this.#unsubscribeAll();
       await this.#joinOnce(options);
     });
   }
@@ -147,14 +147,14 @@ export class RoutedSubscription implements EncodedSubscription {
     const { routes, groups, namespaceId } = this.#parts;
     return routes.run({ topics: () => [this.#topic()], isWait: !this.#isDirect }, async () => {
       const topic = this.#topic();
-      if (topic?.homes === undefined) return this.#addLegs(options);
-      await this.#addLegs({ ...options, ...(await groups.admit(namespaceId, options)) });
+      if (topic?.homes === undefined) return this.#subscribeOnShards(options);
+      await this.#subscribeOnShards({ ...options, ...(await groups.admit(namespaceId, options)) });
       if (options.replay === true && options.group) await groups.sought(topic.id, options.group);
     });
   }
 
   /** Opens a per-shard subscription on each of the topic's shards that has none yet. */
-  async #addLegs(options: EncodedSubscribeOptions): Promise<void> {
+  async #subscribeOnShards(options: EncodedSubscribeOptions): Promise<void> {
     const topic = this.#topic();
     const { moved } = options;
     // Without a link to the meta shard, this process knows no topics.
@@ -162,15 +162,15 @@ export class RoutedSubscription implements EncodedSubscription {
     if (this.#isDirect && this.#topicId !== undefined && topic?.id !== this.#topicId) {
       return this.#end(`Topic ${options.topic} was deleted`);
     }
-    const shards = shardsOf(topic, options.partition);
+    const shards = shardsOfTopic(topic, options.partition);
     const isShared = shards.length > 1;
     if (isShared) this.subscriptionId ||= newName(this.#parts.random, "subscription");
-    const homeOf = (id: string): number => shardOf(topic, claimedOrigin(id)?.partition);
+    const homeOf = (id: string): number => shardOfPartition(topic, claimedOrigin(id)?.partition);
     const heldIds = this.#queue.rearrange(moved?.heldIds ?? [], isShared ? homeOf : undefined);
     const opened = shards.flatMap((shard) => {
-      if (this.#legs.has(shard)) return [];
+      if (this.#byShard.has(shard)) return [];
       const own = moved && { ...moved, heldIds: heldIds.filter((id) => homeOf(id) === shard) };
-      return this.#addLeg(shard, { ...options, moved: own }, isShared);
+      return this.#subscribeOn(shard, { ...options, moved: own }, isShared);
     });
     await Promise.allSettled(opened);
     await Promise.all(opened);
@@ -178,26 +178,30 @@ export class RoutedSubscription implements EncodedSubscription {
     return undefined;
   }
 
-  async #addLeg(shard: number, given: EncodedSubscribeOptions, isShared: boolean): Promise<void> {
+  async #subscribeOn(
+    shard: number,
+    given: EncodedSubscribeOptions,
+    isShared: boolean,
+  ): Promise<void> {
     const { streams, namespaceId } = this.#parts;
     const id = streams.newId();
-    const leg: Leg = {
+    const leg: ShardSubscription = {
       id,
       shard,
       isOpen: false,
       unreadBytes: 0,
       occupied: this.#queue.occupiedFor(shard),
-      forget: streams.listen(id, shard, (news) => this.#hear(leg, news)),
+      forget: streams.listen(id, shard, (news) => this.#receive(leg, news)),
       tell: (order) => void (leg.isOpen && streams.service.tell(shard, "order", id, order)),
     };
-    this.#legs.set(shard, leg);
-    const { origin } = this.#wanted.subscriber;
+    this.#byShard.set(shard, leg);
+    const { origin } = this.#request.subscriber;
     const place = { id, namespaceId, origin, isShared, isDirect: this.#isDirect };
     const options = { ...given, subscriptionId: this.subscriptionId, occupied: leg.occupied };
     const opened = await streams.service.call(shard, "subscribe", place, options);
     leg.isOpen = true;
     this.subscriptionId = opened.subscriptionId;
-    if (this.#wanted.isWarned && opened.warning !== undefined) this.warning = opened.warning;
+    if (this.#request.isWarned && opened.warning !== undefined) this.warning = opened.warning;
     if (given.moved === undefined) this.#queue.began(opened.resumeId);
     if (this.#credits !== undefined) leg.tell(["allow", this.#credits]);
     this.#queue.shareHandlers();
@@ -205,14 +209,14 @@ export class RoutedSubscription implements EncodedSubscription {
 
   #joinAgain(join: (options: EncodedSubscribeOptions) => Promise<void>): void {
     const resumeId = this.#queue.passedId;
-    const again = { ...this.#wanted.options, replay: false, ...(resumeId && { resumeId }) };
+    const again = { ...this.#request.options, replay: false, ...(resumeId && { resumeId }) };
     const joining = join(again)
       .catch((error: unknown) => this.#end(toCronosError(error).message, { isPassing: true }))
       .finally(() => this.#joining === joining && (this.#joining = undefined));
     this.#joining = joining;
   }
 
-  #hear(from: Leg, news: News | undefined): void {
+  #receive(from: ShardSubscription, news: TopicStreamMessage | undefined): void {
     if (news === undefined) return from.isOpen ? this.#lost(from.shard) : undefined;
     if (news[0] === "moved") return this.#hasMoved(from, news[1]);
     if (news[0] === "ended") return this.#end(news[1], news[2]);
@@ -223,11 +227,11 @@ export class RoutedSubscription implements EncodedSubscription {
    * Saves the state of a per-shard subscription that a move has closed, and schedules one rejoin. A
    * move closes the topic on both its source and its target before either reopens it.
    */
-  #hasMoved(leg: Leg, member: MovedMember): void {
+  #hasMoved(leg: ShardSubscription, member: MovedMember): void {
     const before = this.#moved;
     const { routes, links } = this.#parts;
     leg.forget();
-    this.#legs.delete(leg.shard);
+    this.#byShard.delete(leg.shard);
     this.#queue.hear(leg, ["holds", member.heldIds]);
     const heldIds = [...(before?.heldIds ?? []), ...member.heldIds];
     const hasAnswered = member.hasAnswered || before?.hasAnswered === true;
@@ -238,14 +242,16 @@ export class RoutedSubscription implements EncodedSubscription {
       this.#moved = undefined;
       if (moved === undefined) return undefined;
       // A process may have stopped meanwhile, and the move must not wait for its restart.
-      const down = shardsOf(this.#topic(), options.partition).find((shard) => !links.to(shard));
-      return down === undefined ? this.#addLegs({ ...options, moved }) : this.#lost(down);
+      const down = shardsOfTopic(this.#topic(), options.partition).find(
+        (shard) => !links.to(shard),
+      );
+      return down === undefined ? this.#subscribeOnShards({ ...options, moved }) : this.#lost(down);
     };
     this.#joinAgain((options) => routes.ahead(this.#topicId ?? 0, () => join(options)));
   }
 
   #lost(shard: number): void {
-    const { heldIds, resumeId } = this.#wanted.options;
+    const { heldIds, resumeId } = this.#request.options;
     // A consumer that passes these options reconnects by itself, and knows best which events its
     // handlers have received.
     const comesBack = heldIds !== undefined || resumeId !== undefined;
@@ -254,20 +260,20 @@ export class RoutedSubscription implements EncodedSubscription {
     }
     // A restart of the meta shard loses a topic that has only consumers, so its id may change.
     if (shard === META_SHARD) this.#topicId = undefined;
-    this.#dropLegs();
+    this.#unsubscribeAll();
     this.#queue.clear();
     return this.#joinAgain((options) => this.#join(options));
   }
 
-  async #leave(order: Order): Promise<void> {
+  async #leave(order: SubscriptionCommand): Promise<void> {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#queue.close();
     const { service } = this.#parts.streams;
     // If the topic is moving, the subscription must also be closed on the new shard.
-    for (const left = new Set<Leg>(); ;) {
+    for (const left = new Set<ShardSubscription>(); ;) {
       while (this.#joining !== undefined) await this.#joining;
-      const legs = [...this.#legs.values()].filter((leg) => !left.has(leg));
+      const legs = [...this.#byShard.values()].filter((leg) => !left.has(leg));
       if (legs.length === 0) return left.forEach((leg) => leg.forget());
       for (const leg of legs) left.add(leg);
       await Promise.allSettled(
@@ -279,21 +285,21 @@ export class RoutedSubscription implements EncodedSubscription {
   #end(reason: string, how?: { readonly isPassing: boolean }): void {
     const wasOver = this.#isOver;
     this.#stop();
-    if (!wasOver) this.#wanted.subscriber.ended(reason, how);
+    if (!wasOver) this.#request.subscriber.ended(reason, how);
   }
 
   #stop(): void {
     this.#isOver = true;
-    this.#dropLegs();
+    this.#unsubscribeAll();
     this.#queue.close();
   }
 
-  #dropLegs(): void {
-    for (const { id, shard, forget } of this.#legs.values()) {
+  #unsubscribeAll(): void {
+    for (const { id, shard, forget } of this.#byShard.values()) {
       forget();
       this.#parts.streams.service.tell(shard, "end", id);
     }
-    this.#legs.clear();
+    this.#byShard.clear();
     this.#moved = undefined;
   }
 }

@@ -4,10 +4,10 @@ import type { EncodedDelivery } from "../../engine/events/encoded-events.ts";
 import { TAKE_BYTES } from "../../engine/events/event-take.ts";
 import type { EncodedTake, TakeOptions } from "../../engine/events/event-take.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import { bytesOf } from "./hosted-streams.ts";
+import { deliveryBytes } from "./hosted-streams.ts";
 import type { StreamParts } from "./routed-subscription.ts";
-import { shardOf, shardsOf } from "./topic-place.ts";
-import type { TopicPlace } from "./topic-place.ts";
+import { shardOfPartition, shardsOfTopic } from "./topic-place.ts";
+import type { TopicLocation } from "./topic-place.ts";
 
 const notNow = { ok: false, error: "", delayMs: 0, isPostponed: true } as const;
 
@@ -56,7 +56,8 @@ class RoutedTake implements EncodedTake {
       if (ready !== undefined && (ready.length > 0 || this.#waitMs === 0)) return ready;
       const taken = await routes.run({ topics: () => [find()], isWait: true }, async () => {
         const topic = find();
-        if (topic?.homes === undefined) return this.#from(shardOf(topic), this.#options.count);
+        if (topic?.homes === undefined)
+          return this.#from(shardOfPartition(topic), this.#options.count);
         return ready && this.#first(topic);
       });
       if (taken !== undefined) return taken;
@@ -67,10 +68,10 @@ class RoutedTake implements EncodedTake {
    * Takes the events that are ready on the shards of a divided topic. It starts at a random shard
    * for fairness.
    */
-  async #collect(topic: TopicPlace | undefined): Promise<Taken> {
+  async #collect(topic: TopicLocation | undefined): Promise<Taken> {
     if (topic?.homes === undefined) return undefined;
     const { count, group } = this.#options;
-    const shards = shardsOf(topic);
+    const shards = shardsOfTopic(topic);
     const taken: EncodedDelivery[] = [];
     await this.#parts.groups.admit(topic.namespaceId, { topic: topic.name, group });
     const first = this.#parts.random.below(shards.length);
@@ -79,7 +80,7 @@ class RoutedTake implements EncodedTake {
         if (taken.length === 0) throw error;
       });
       taken.push(...(more ?? []));
-      const bytes = taken.reduce((sum, each) => sum + bytesOf(each), 0);
+      const bytes = taken.reduce((sum, each) => sum + deliveryBytes(each), 0);
       if (taken.length >= count || bytes >= TAKE_BYTES) break;
     }
     return taken;
@@ -89,9 +90,9 @@ class RoutedTake implements EncodedTake {
    * Waits on all of the topic's shards for the first event. If several deliver at once, the excess
    * events are returned.
    */
-  async #first(topic: TopicPlace): Promise<Taken> {
+  async #first(topic: TopicLocation): Promise<Taken> {
     const { calls, namespaceId } = this.#parts;
-    const shards = shardsOf(topic);
+    const shards = shardsOfTopic(topic);
     const asked = shards.map((shard) => this.#from(shard, 1).finally(() => this.#endWaits()));
     const taken: EncodedDelivery[] = [];
     for (const [at, outcome] of (await Promise.allSettled(asked)).entries()) {

@@ -2,7 +2,7 @@
 import type { Watcher } from "../../models/events/history/topic-watchers.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { StreamParts } from "./routed-subscription.ts";
-import { shardsOf } from "./topic-place.ts";
+import { shardsOfTopic } from "./topic-place.ts";
 
 /** Starts the watch, and returns a function that stops it. */
 export function routedWatch(
@@ -27,9 +27,9 @@ export function routedWatch(
   };
   const begin = async (topic: Topic | undefined): Promise<void> => {
     if (isOver) return;
-    const isDown = shardsOf(topic).some((shard) => links.to(shard) === undefined);
+    const isDown = shardsOfTopic(topic).some((shard) => links.to(shard) === undefined);
     if (topic === undefined || isDown) watcher.ended();
-    else shardsOf(topic).forEach(watchOn);
+    else shardsOfTopic(topic).forEach(watchOn);
   };
   void routes.at(find, begin);
   return () => {

@@ -3,12 +3,15 @@ import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { WebhookPlace, WebhookStore } from "../../engine/webhooks/webhooks.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import type { RoutingParts } from "./routed-events.ts";
+import type { RoutedEventsParts } from "./routed-events.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { shardOf } from "./topic-place.ts";
-import type { TopicPlace } from "./topic-place.ts";
+import { shardOfPartition } from "./topic-place.ts";
+import type { TopicLocation } from "./topic-place.ts";
 
-export function offerWebhooks({ links, webhooks: { own } }: TopicParts): LinkService<WebhookStore> {
+export function serveWebhookCalls({
+  links,
+  webhooks: { own },
+}: TopicParts): LinkService<WebhookStore> {
   return links.offer<WebhookStore>("webhooks", {
     list: (_from, namespaceId) => own.list(namespaceId),
     put: (_from, place, request) => own.put(place, request),
@@ -21,7 +24,7 @@ export function offerWebhooks({ links, webhooks: { own } }: TopicParts): LinkSer
  * topic.
  */
 export function routedWebhooks(
-  parts: RoutingParts,
+  parts: RoutedEventsParts,
   service: LinkService<WebhookStore>,
 ): WebhookStore {
   const { routes, places, placer, links } = parts;
@@ -40,12 +43,15 @@ export function routedWebhooks(
     put: async (place, request) => {
       const topic = finder(place)();
       if (topic !== undefined) await placer.gather(topic);
-      const put = (now?: TopicPlace) => service.call(shardOf(now), "put", place, request);
+      const put = (now?: TopicLocation) =>
+        service.call(shardOfPartition(now), "put", place, request);
       const settled = () => placer.settled([topicRef(place.namespaceId, place.topic)]);
       return routes.at(finder(place), put).finally(settled);
     },
     delete: (place) => {
-      return routes.at(finder(place), (topic) => service.call(shardOf(topic), "delete", place));
+      return routes.at(finder(place), (topic) =>
+        service.call(shardOfPartition(topic), "delete", place),
+      );
     },
   };
 }

@@ -12,23 +12,23 @@ import { nameOf, namespaceOf, topicRef } from "../../models/events/messages/topi
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { within } from "../../ports/sleep.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { placeOf, shardsOf } from "./topic-place.ts";
-import type { TopicPlace } from "./topic-place.ts";
-import type { Held, TopicRoutes } from "./topic-routes.ts";
+import { locationOfTopic, shardsOfTopic } from "./topic-place.ts";
+import type { TopicLocation } from "./topic-place.ts";
+import type { HeldCalls, TopicRoutes } from "./topic-routes.ts";
 
 /** How long a move waits for a process that does not reply. */
 const DRAIN_MS_MAX = 2_000;
 
-type Hold = readonly [topicId: number, what: Held] | undefined;
+type Hold = readonly [topicId: number, what: HeldCalls] | undefined;
 
 interface Calls {
   /**
    * Replaces all locations. `key` is the key for delivery ids; the previous release omits it, and
    * gets no upgraded() in return.
    */
-  all(places: readonly TopicPlace[], key?: Uint8Array): void;
+  all(places: readonly TopicLocation[], key?: Uint8Array): void;
   upgraded(): void;
-  put(place: TopicPlace): void;
+  put(place: TopicLocation): void;
   remove(topicId: number): void;
   hold(hold: Hold): void;
   drained(topicId: number): void;
@@ -39,17 +39,17 @@ interface Calls {
   announced(ref: TopicRef): void;
 }
 
-export class SharedPlaces {
+export class TopicLocations {
   /** Grows whenever a topic is added, moved or removed. */
   version = 0;
   readonly #parts: TopicParts;
   readonly #routes: TopicRoutes;
   readonly #service: LinkService<Calls>;
   /** This process's copy of the locations. The meta shard uses its catalog instead. */
-  readonly #byId = new Map<number, TopicPlace>();
-  readonly #byName = new Map<string, TopicPlace>();
+  readonly #byId = new Map<number, TopicLocation>();
+  readonly #byName = new Map<string, TopicLocation>();
   /** The locations from before the meta shard went down, kept until it sends new ones. */
-  readonly #former = new Map<number, TopicPlace>();
+  readonly #former = new Map<number, TopicLocation>();
   readonly #upgraded = new Set<number>();
   #hold: Hold;
 
@@ -82,8 +82,8 @@ export class SharedPlaces {
     });
     links.onDown((other) => this.#upgraded.delete(other));
     if (links.own === META_SHARD) {
-      links.onUp((other) => this.#tellAll(other));
-      shard.attach({ rebuild: () => links.others.forEach((other) => this.#tellAll(other)) });
+      links.onUp((other) => this.#sendAll(other));
+      shard.attach({ rebuild: () => links.others.forEach((other) => this.#sendAll(other)) });
       model.onTopicCreated.add(({ id }) => {
         // A topic that is created on another shard is announced when it is there.
         if (this.byId(id)?.away === undefined) this.changed(id);
@@ -98,20 +98,20 @@ export class SharedPlaces {
     });
   }
 
-  find(namespaceId: number, name: unknown): TopicPlace | undefined {
+  find(namespaceId: number, name: unknown): TopicLocation | undefined {
     if (typeof name !== "string") return undefined;
     const { links, model } = this.#parts;
     if (links.own === META_SHARD) return model.catalog.find(topicRef(namespaceId, name));
     return this.#byName.get(`${namespaceId} ${name}`);
   }
 
-  byId(topicId: number): TopicPlace | undefined {
+  byId(topicId: number): TopicLocation | undefined {
     const { links, model } = this.#parts;
     return links.own === META_SHARD ? model.catalog.byId(topicId) : this.#byId.get(topicId);
   }
 
   /** Returns a topic's name for permission checks, even while the meta shard restarts. */
-  lastKnown(topicId: number): Pick<TopicPlace, "name" | "namespaceId"> | undefined {
+  lastKnown(topicId: number): Pick<TopicLocation, "name" | "namespaceId"> | undefined {
     return this.byId(topicId) ?? this.#former.get(topicId);
   }
 
@@ -154,7 +154,7 @@ export class SharedPlaces {
     this.version++;
     for (const other of this.#parts.links.others) {
       if (topic === undefined) this.#service.tell(other, "remove", topicId);
-      else this.#service.tell(other, "put", placeOf(topic));
+      else this.#service.tell(other, "put", locationOfTopic(topic));
     }
   }
 
@@ -188,23 +188,28 @@ export class SharedPlaces {
     await Promise.all([own, within(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
   }
 
-  #tellAll(other: number): void {
+  #sendAll(other: number): void {
     const { catalog, dispatcher } = this.#parts.model;
-    this.#service.tell(other, "all", Array.from(catalog.topics(), placeOf), dispatcher.open.key);
+    this.#service.tell(
+      other,
+      "all",
+      Array.from(catalog.topics(), locationOfTopic),
+      dispatcher.open.key,
+    );
     this.#service.tell(other, "hold", this.#hold);
   }
 
-  #takeAll(places: readonly TopicPlace[]): void {
+  #takeAll(places: readonly TopicLocation[]): void {
     this.version++;
     for (const each of [this.#byId, this.#byName, this.#routes.placed]) each.clear();
     for (const place of places) this.#take(place);
   }
 
-  #take(place: TopicPlace): void {
+  #take(place: TopicLocation): void {
     this.#forget(place.id);
     this.#byId.set(place.id, place);
     this.#byName.set(`${place.namespaceId} ${place.name}`, place);
-    if (isElsewhere(place)) this.#routes.placed.set(place.id, place);
+    if (isRemoteTopic(place)) this.#routes.placed.set(place.id, place);
   }
 
   #forget(topicId: number): void {
@@ -219,6 +224,6 @@ export class SharedPlaces {
 }
 
 /** Returns whether any part of the topic is outside of the meta shard. */
-export function isElsewhere(topic: TopicPlace): boolean {
-  return shardsOf(topic).some((shard) => shard !== META_SHARD);
+export function isRemoteTopic(topic: TopicLocation): boolean {
+  return shardsOfTopic(topic).some((shard) => shard !== META_SHARD);
 }

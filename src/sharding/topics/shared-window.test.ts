@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { SharedWindow } from "./shared-window.ts";
+import { SharedCreditWindow } from "./shared-window.ts";
 
 test("credits and handlers are shared by all shards", () => {
-  const window = new SharedWindow({ credits: 4, handlers: 2 });
+  const window = new SharedCreditWindow({ credits: 4, handlers: 2 });
   const occupied = (revoked = 0) => [1, 2].map((shard) => window.occupiedFor(shard, revoked));
   assert.deepEqual(occupied(), [0, 0]);
   window.add("a", 1, 1);

@@ -13,7 +13,7 @@ interface Held {
   isPassed: boolean;
 }
 
-export class SharedWindow {
+export class SharedCreditWindow {
   readonly #credits: number;
   readonly #handlers: number;
   /** The unsettled deliveries by id, in the order in which the consumer gets them. */

@@ -27,18 +27,18 @@ import type {
 } from "../../engine/monitor/topic-reads.ts";
 import { within } from "../../ports/sleep.ts";
 import {
-  joinDeadErrors,
-  joinedBy,
-  joinGroupStandings,
-  joinTimelines,
-  joinTopicStandings,
+  mergeDeadLetterErrors,
+  mergeByKey,
+  mergeGroupStatus,
+  mergeTimelines,
+  mergeTopicStatus,
 } from "./join-parts.ts";
 import { mergePages } from "./merge-pages.ts";
 import { routedWatch } from "./routed-watch.ts";
 import type { StreamParts } from "./routed-subscription.ts";
 import { runTaskStepOnShard } from "./step-on-shard.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { byShard, shardOf, shardsOf } from "./topic-place.ts";
+import { topicsByShard, shardOfPartition, shardsOfTopic } from "./topic-place.ts";
 
 /**
  * A search without results continues on further shards for this long before it returns an empty
@@ -51,7 +51,7 @@ type Name = Exclude<keyof OwnReads, "watch">;
 type Result<Read extends Name> = Awaited<ReturnType<OwnReads[Read]>>;
 type Reads = LinkService<{ read(name: Name, args: readonly unknown[]): unknown }>;
 
-export function offerReads({ links, monitors, shard }: TopicParts): Reads {
+export function serveTopicReads({ links, monitors, shard }: TopicParts): Reads {
   return links.offer("topic reads", {
     read: async (_from, name, args) => {
       const result: unknown = await Reflect.apply(monitors.own[name], monitors.own, args);
@@ -61,7 +61,7 @@ export function offerReads({ links, monitors, shard }: TopicParts): Reads {
   });
 }
 
-export class SpreadReads implements TopicReads, AwayReads {
+export class ShardedTopicReads implements TopicReads, AwayReads {
   readonly #parts: Omit<StreamParts, "namespaceId"> & { readonly reads: Reads };
 
   constructor(parts: Omit<StreamParts, "namespaceId"> & { readonly reads: Reads }) {
@@ -73,12 +73,12 @@ export class SpreadReads implements TopicReads, AwayReads {
       const standings = await this.#read(shard, "topics", own);
       return own.map((id, at) => [id, standings[at]] as const);
     });
-    const byId = joined(read.flat(), joinTopicStandings);
+    const byId = joined(read.flat(), mergeTopicStatus);
     return ids.map((id) => {
       const standing = byId.get(id);
       const [topic] = this.#find([id]);
       const partitionShards = topic?.homes && { partitionShards: topic.homes };
-      return standing && { ...standing, shard: shardOf(topic), ...partitionShards };
+      return standing && { ...standing, shard: shardOfPartition(topic), ...partitionShards };
     });
   }
 
@@ -90,7 +90,7 @@ export class SpreadReads implements TopicReads, AwayReads {
       const standings = await this.#read(shard, "groups", asked);
       return asked.map((place, at) => [place, standings[at]] as const);
     });
-    const byPlace = joined(read.flat(), joinGroupStandings);
+    const byPlace = joined(read.flat(), mergeGroupStatus);
     return places.map((place) => byPlace.get(place));
   }
 
@@ -105,7 +105,7 @@ export class SpreadReads implements TopicReads, AwayReads {
       return lines;
     });
     const lines = read.flatMap(({ topics }) => topics.map((each) => [each.topic, each] as const));
-    const byName = joined(lines, joinTimelines);
+    const byName = joined(lines, mergeTimelines);
     const all = this.#find(ids).map(({ id, name }) =>
       unread.has(id) ? undefined : byName.get(name),
     );
@@ -142,7 +142,7 @@ export class SpreadReads implements TopicReads, AwayReads {
     const [whereabouts] = lives.flatMap((each) => each.whereabouts ?? []).sort(byRelevance);
     // The history stays behind when a partition moves.
     const notes = lives.flatMap(({ history }) => history);
-    const history = joinedBy(
+    const history = mergeByKey(
       notes,
       (note) => note,
       (note) => note,
@@ -154,7 +154,7 @@ export class SpreadReads implements TopicReads, AwayReads {
     const pages = await this.#each(ids, (shard, own) =>
       this.#read(shard, "deadLetters", own, query),
     );
-    return mergeDeadPages(pages, query);
+    return mergeDeadLetterPages(pages, query);
   }
 
   async deadErrors(...[ids, filter]: Parameters<TopicReads["deadErrors"]>) {
@@ -163,7 +163,7 @@ export class SpreadReads implements TopicReads, AwayReads {
     );
     const parts = read.flatMap((each) => each.errors);
     const keyOf = ({ topic, group, pattern }: DeadError) => [topic, group, pattern];
-    const errors = mostFrequent(joinedBy(parts, keyOf, joinDeadErrors));
+    const errors = mostFrequent(mergeByKey(parts, keyOf, mergeDeadLetterErrors));
     return { errors, complete: read.every(({ complete }) => complete) };
   }
 
@@ -218,8 +218,11 @@ export class SpreadReads implements TopicReads, AwayReads {
 
   async #search(run: readonly Topic[], query: SearchQuery): Promise<SearchPage<FoundEvent>> {
     const [topic] = run;
-    if (topic?.homes === undefined) return this.#read(shardOf(topic), "search", idsOf(run), query);
-    const asked = shardsOf(topic).map((shard) => this.#read(shard, "searchPart", topic.id, query));
+    if (topic?.homes === undefined)
+      return this.#read(shardOfPartition(topic), "search", idsOf(run), query);
+    const asked = shardsOfTopic(topic).map((shard) =>
+      this.#read(shard, "searchPart", topic.id, query),
+    );
     const pages = (await Promise.all(asked)).filter((page) => page !== undefined);
     const scanned = pages.reduce((sum, page) => sum + page.scanned, 0);
     const byId = pages.flatMap(({ items, places }) => (places === undefined ? items : []));
@@ -233,7 +236,9 @@ export class SpreadReads implements TopicReads, AwayReads {
   /** The topics whose shards can be asked for schedules. */
   #scheduled(ids: Ids): Ids {
     const whole = this.#find(ids).filter(({ homes }) => homes === undefined);
-    return idsOf(whole.filter((topic) => !this.#parts.places.runsEarlierRelease(shardOf(topic))));
+    return idsOf(
+      whole.filter((topic) => !this.#parts.places.runsEarlierRelease(shardOfPartition(topic))),
+    );
   }
 
   #find(ids: Ids): Topic[] {
@@ -250,7 +255,9 @@ export class SpreadReads implements TopicReads, AwayReads {
    */
   #each<T>(ids: Ids, ask: (shard: number, ids: Ids) => Promise<T>): Promise<T[]> {
     return this.#parts.routes.run({ topics: () => this.#find(ids) }, () => {
-      const asked = Array.from(byShard(this.#find(ids)), ([shard, own]) => ask(shard, idsOf(own)));
+      const asked = Array.from(topicsByShard(this.#find(ids)), ([shard, own]) =>
+        ask(shard, idsOf(own)),
+      );
       return Promise.all(asked.length === 0 ? [ask(META_SHARD, [])] : asked);
     });
   }
@@ -281,7 +288,8 @@ function runsOf(topics: readonly Topic[]): Topic[][] {
   for (const topic of topics) {
     const last = runs.at(-1);
     const isWhole = topic.homes === undefined && last?.[0]?.homes === undefined;
-    if (last !== undefined && isWhole && shardOf(last[0]) === shardOf(topic)) last.push(topic);
+    if (last !== undefined && isWhole && shardOfPartition(last[0]) === shardOfPartition(topic))
+      last.push(topic);
     else runs.push([topic]);
   }
   return runs;
@@ -290,7 +298,7 @@ function runsOf(topics: readonly Topic[]): Topic[][] {
 /**
  * Merges the shards' pages of dead letters. The result ends at the earliest end of an input page.
  */
-export function mergeDeadPages(pages: readonly DeadPage[], query: DeadQuery): DeadPage {
+export function mergeDeadLetterPages(pages: readonly DeadPage[], query: DeadQuery): DeadPage {
   const placeOf = (cursor: DeadCursor) => {
     const parts = cursor.map((each) => keyU48(query.order === "oldest" ? each : keyU48Max - each));
     return { cursor, rank: parts.join("") };

@@ -7,44 +7,44 @@ import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { ScopedEvents } from "../../engine/events/events-service.ts";
-import type { FoundLocks } from "../keys/found-locks.ts";
-import type { OwnShard } from "../links/own-shard.ts";
+import type { DiscoveredLocks } from "../keys/found-locks.ts";
+import type { LocalShard } from "../links/own-shard.ts";
 import type { Coordinator } from "../transactions/coordinator.ts";
 import { CheckedPublishes } from "./checked-publishes.ts";
-import type { DirectParts } from "./direct-events.ts";
+import type { DirectEventsParts } from "./direct-events.ts";
 import { DividedGroups } from "./divided-groups.ts";
 import { directEvents, routedEvents } from "./events-on-shards.ts";
 import { HeldTopics } from "./held-topics.ts";
 import { HostedStreams } from "./hosted-streams.ts";
 import { OutboxSender } from "./outbox-sender.ts";
-import { offerParts } from "./part-calls.ts";
+import { serveTopicParts } from "./part-calls.ts";
 import { PreparedEvents } from "./prepared-events.ts";
-import type { PreparingParts } from "./prepared-events.ts";
+import type { PreparedEventsParts } from "./prepared-events.ts";
 import { PublishRouter } from "./publish-router.ts";
-import type { RouterParts } from "./publish-router.ts";
+import type { PublishRouterParts } from "./publish-router.ts";
 import { RoutedChanges } from "./routed-changes.ts";
-import type { ChangesParts } from "./routed-changes.ts";
-import type { RoutingParts } from "./routed-events.ts";
-import { offerWebhooks, routedWebhooks } from "./routed-webhooks.ts";
-import { SharedPlaces } from "./shared-places.ts";
-import { offerReads, SpreadReads } from "./spread-reads.ts";
+import type { RoutedChangesParts } from "./routed-changes.ts";
+import type { RoutedEventsParts } from "./routed-events.ts";
+import { serveWebhookCalls, routedWebhooks } from "./routed-webhooks.ts";
+import { TopicLocations } from "./shared-places.ts";
+import { serveTopicReads, ShardedTopicReads } from "./spread-reads.ts";
 import { TopicCalls } from "./topic-calls.ts";
-import { TopicCopies } from "./topic-copies.ts";
+import { TopicCopier } from "./topic-copies.ts";
 import { TopicCounts } from "./topic-counts.ts";
 import { TopicLoads } from "./topic-loads.ts";
 import { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { isNewTopic, placeOf, shardOf } from "./topic-place.ts";
+import { isNewTopic, locationOfTopic, shardOfPartition } from "./topic-place.ts";
 import { TopicPlacer } from "./topic-placer.ts";
-import type { PlacementCalls, PlacerParts } from "./topic-placer.ts";
+import type { PlacementCalls, TopicPlacerParts } from "./topic-placer.ts";
 import { TopicRoutes } from "./topic-routes.ts";
 
-type SpreadParts = PreparingParts &
-  Pick<OwnShard, "held" | "tasks"> &
-  Pick<PlacerParts, "owners" | "loadBalancer"> &
-  Pick<DirectParts, "checkCurrent">;
+type ShardedTopicsParts = PreparedEventsParts &
+  Pick<LocalShard, "held" | "tasks"> &
+  Pick<TopicPlacerParts, "owners" | "loadBalancer"> &
+  Pick<DirectEventsParts, "checkCurrent">;
 
-export class SpreadTopics {
+export class ShardedTopics {
   /**
    * The routed events API. The meta shard supports all calls, and other shards only the calls of
    * DirectEvents.
@@ -52,28 +52,28 @@ export class SpreadTopics {
   readonly events: ScopedEvents;
   /** Only the meta shard has a placer. */
   readonly placer: TopicPlacer | undefined;
-  readonly places: SharedPlaces;
+  readonly places: TopicLocations;
   readonly counts: TopicCounts["read"];
   onMoved: TopicMover["onMoved"] = () => {};
   readonly #parts: TopicParts;
   readonly #routes: TopicRoutes;
-  readonly #changing: ChangesParts;
+  readonly #changing: RoutedChangesParts;
 
-  constructor(given: SpreadParts) {
+  constructor(given: ShardedTopicsParts) {
     const parts = { ...given, heldTopics: new HeldTopics(given.held) };
     const routes = new TopicRoutes(parts);
     const calls = new TopicCalls(parts);
-    const copies = new TopicCopies(parts);
+    const copies = new TopicCopier(parts);
     const streams = new HostedStreams(parts);
     const loads = new TopicLoads(parts);
-    const reads = offerReads(parts);
+    const reads = serveTopicReads(parts);
     this.#parts = parts;
     this.#routes = routes;
     this.counts = new TopicCounts({ ...parts, routes, calls }).read;
-    const places = new SharedPlaces(parts, routes);
-    const topicParts = offerParts(parts);
+    const places = new TopicLocations(parts, routes);
+    const topicParts = serveTopicParts(parts);
     this.places = places;
-    const placer: RoutingParts["placer"] = {
+    const placer: RoutedEventsParts["placer"] = {
       gather: (topic) => this.placer?.gather(topic),
       create: async (refs, settings) => this.placer?.newTopics.create(refs, settings),
       settled: async (refs) => this.placer?.newTopics.settled(refs),
@@ -94,12 +94,12 @@ export class SpreadTopics {
     const checks = parts.links.offer<Pick<CheckedPublishes, "publish">>("checked publishes", {
       publish: (_from, topic, request) => checked.publish(topic, request),
     });
-    const check: RouterParts["check"] = (topic, request) => {
-      return checks.call(META_SHARD, "publish", placeOf(topic), request);
+    const check: PublishRouterParts["check"] = (topic, request) => {
+      return checks.call(META_SHARD, "publish", locationOfTopic(topic), request);
     };
     const router = new PublishRouter({ ...shared, check, create });
     const routing = { ...shared, router, groups: new DividedGroups(shared) };
-    const webhookCalls = offerWebhooks(parts);
+    const webhookCalls = serveWebhookCalls(parts);
     if (parts.links.own !== META_SHARD) {
       this.events = directEvents(routing, parts.events);
       return;
@@ -109,14 +109,14 @@ export class SpreadTopics {
     this.placer = new TopicPlacer({ ...shared, mover, loads });
     this.events = streams.routed = calls.routed = routedEvents(routing, parts.events);
     parts.webhooks.store = routedWebhooks(routing, webhookCalls);
-    parts.monitors.spreadOver(new SpreadReads({ ...routing, reads }));
+    parts.monitors.spreadOver(new ShardedTopicReads({ ...routing, reads }));
   }
 
   /**
    * Returns the event changes of the coordinator's transaction, and creates the collection on first
    * use.
    */
-  readonly changesOf = (coordinator: Coordinator, found?: FoundLocks): RoutedChanges => {
+  readonly changesOf = (coordinator: Coordinator, found?: DiscoveredLocks): RoutedChanges => {
     const { deferred } = coordinator;
     if (deferred instanceof RoutedChanges) return deferred;
     return new RoutedChanges(this.#changing, coordinator, found);
@@ -143,12 +143,12 @@ export class SpreadTopics {
   ownerOf(namespaceId: number, name: string): number {
     const topic = this.places.find(namespaceId, name);
     const isDirect = topic?.homes === undefined && !this.places.runsEarlierRelease(META_SHARD);
-    return isDirect ? shardOf(topic) : META_SHARD;
+    return isDirect ? shardOfPartition(topic) : META_SHARD;
   }
 
   ownerOfDelivery(deliveryId: string): number {
     const { topicId = 0, partition } = claimedOrigin(deliveryId) ?? {};
-    return shardOf(this.places.byId(topicId), partition);
+    return shardOfPartition(this.places.byId(topicId), partition);
   }
 
   /** Starts moving a topic (see TopicPlacer.place()). Throws NOT_FOUND if it does not exist. */

@@ -1,8 +1,8 @@
 /** Runs one step of a bulk task. A task on a divided topic processes its shards in sequence. */
 import type { BulkTaskStep } from "../../engine/monitor/bulk-task-step.ts";
 import type { BulkTaskRow } from "../../engine/monitor/bulk-task.ts";
-import { shardsOf } from "./topic-place.ts";
-import type { TopicPlace } from "./topic-place.ts";
+import { shardsOfTopic } from "./topic-place.ts";
+import type { TopicLocation } from "./topic-place.ts";
 
 type Step = Omit<BulkTaskStep, "change">;
 
@@ -10,7 +10,7 @@ const atStart = { events: undefined, letters: undefined } as const;
 
 export async function runTaskStepOnShard(
   task: BulkTaskRow,
-  topic: TopicPlace | undefined,
+  topic: TopicLocation | undefined,
   step: (shard: number, task: BulkTaskRow) => Promise<Step>,
 ): Promise<Step> {
   const homes = topic?.homes;
@@ -19,7 +19,7 @@ export async function runTaskStepOnShard(
   const counts = task.dryRun === true ? { scanned: 0, matched: 0, sample: [] } : {};
   const anew = { ...task, ...atStart, ...counts, parts: homes && { homes, done: 0 } };
   const own = String(task.parts?.homes) === String(homes) ? task : anew;
-  const shards = shardsOf(topic);
+  const shards = shardsOfTopic(topic);
   const done = own.parts?.done ?? 0;
   const { row, count } = await step(shards[done] as number, own);
   const hasMore = done + 1 < shards.length && row.matched < (row.limit ?? Infinity);

@@ -15,7 +15,7 @@ import type { TopicParts } from "./topic-parts.ts";
  * The names of the events API's asynchronous methods, whose arguments and results can be sent
  * between processes.
  */
-export type CallName = {
+export type TopicCallName = {
   [Name in keyof EventsService]: EventsService[Name] extends (...args: never) => infer Result
     ? Promise<never> extends Result
       ? Name
@@ -23,8 +23,8 @@ export type CallName = {
     : never;
 }[keyof EventsService];
 
-export type ArgumentsOf<Name extends CallName> = Parameters<EventsService[Name]>;
-export type ResultOf<Name extends CallName> = Awaited<ReturnType<EventsService[Name]>>;
+export type TopicCallArguments<Name extends TopicCallName> = Parameters<EventsService[Name]>;
+export type TopicCallResult<Name extends TopicCallName> = Awaited<ReturnType<EventsService[Name]>>;
 
 export interface CallScope {
   readonly namespaceId: number;
@@ -33,8 +33,8 @@ export interface CallScope {
 }
 
 interface Calls {
-  call(scope: CallScope, name: CallName, args: readonly unknown[]): unknown;
-  route(namespaceId: number, name: CallName, args: readonly unknown[]): unknown;
+  call(scope: CallScope, name: TopicCallName, args: readonly unknown[]): unknown;
+  route(namespaceId: number, name: TopicCallName, args: readonly unknown[]): unknown;
   counts(): ReturnType<EventsService["counts"]>;
 }
 
@@ -70,19 +70,21 @@ export class TopicCalls {
     });
   }
 
-  call<Name extends CallName>(
+  call<Name extends TopicCallName>(
     place: CallScope & { readonly shard: number },
     name: Name,
-    args: ArgumentsOf<Name>,
-  ): Promise<ResultOf<Name>> {
-    return this.#service.call(place.shard, "call", place, name, args) as Promise<ResultOf<Name>>;
+    args: TopicCallArguments<Name>,
+  ): Promise<TopicCallResult<Name>> {
+    return this.#service.call(place.shard, "call", place, name, args) as Promise<
+      TopicCallResult<Name>
+    >;
   }
 
   /**
    * Runs a call on this shard, after the transactions that are prepared on its topics have
    * finished.
    */
-  here(events: EventsService, name: CallName, args: readonly unknown[]): unknown {
+  here(events: EventsService, name: TopicCallName, args: readonly unknown[]): unknown {
     const { heldTopics, model } = this.#parts;
     const call = (): unknown => Reflect.apply(events[name], events, args);
     // A publish that has begun can still be blocked by a transaction: see
@@ -102,9 +104,13 @@ export class TopicCalls {
   }
 
   /** Sends a call to the meta shard, which routes it to the topic. */
-  route<Name extends CallName>(namespaceId: number, name: Name, args: ArgumentsOf<Name>) {
+  route<Name extends TopicCallName>(
+    namespaceId: number,
+    name: Name,
+    args: TopicCallArguments<Name>,
+  ) {
     return this.#service.call(META_SHARD, "route", namespaceId, name, args) as Promise<
-      ResultOf<Name>
+      TopicCallResult<Name>
     >;
   }
 

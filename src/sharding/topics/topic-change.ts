@@ -20,10 +20,10 @@ import { batchRecord } from "../../models/events/results/batches.ts";
 import type { BatchRecord, NewChildren } from "../../models/events/results/batches.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { eventsOf } from "./publish-call.ts";
+import { eventsOfPublish } from "./publish-call.ts";
 import type { PublishCall } from "./publish-call.ts";
-import { partitionsOn, shardOf, shardsOf } from "./topic-place.ts";
-import type { TopicPlace } from "./topic-place.ts";
+import { partitionsOn, shardOfPartition, shardsOfTopic } from "./topic-place.ts";
+import type { TopicLocation } from "./topic-place.ts";
 
 export interface ChangeOptions {
   readonly namespaceId: number;
@@ -115,27 +115,27 @@ export function applyTopicChange(
 /** Splits a change by shard. Returns undefined if it needs its topic consolidated on one shard. */
 export function changeByShard(
   change: TopicChange,
-  topic: TopicPlace | undefined,
+  topic: TopicLocation | undefined,
   now: number,
 ): (readonly [shard: number, change: ShardChange])[] | undefined {
   const homes = topic?.homes;
-  if (topic === undefined || homes === undefined) return [[shardOf(topic), change]];
+  if (topic === undefined || homes === undefined) return [[shardOfPartition(topic), change]];
   const on = (shard: number, own = change) => {
     return [shard, { ...own, partitions: partitionsOn(homes, shard) }] as const;
   };
   if (change.kind === "settle") {
-    return [on(shardOf(topic, claimedOrigin(change.deliveryId)?.partition))];
+    return [on(shardOfPartition(topic, claimedOrigin(change.deliveryId)?.partition))];
   }
-  if ("selector" in change) return shardsOf(topic).map((shard) => on(shard));
+  if ("selector" in change) return shardsOfTopic(topic).map((shard) => on(shard));
   const call = topic.isKeyless ? publishCallOf(change) : undefined;
   if (call === undefined) return undefined;
   const {
     priority,
     placement: [placement = 0],
     hash1,
-  } = eventsOf(call, now);
+  } = eventsOfPublish(call, now);
   const isPlain = priority[0] === 0 && placement === hash1[0];
-  return isPlain ? [on(shardOf(topic, placement % homes.length))] : undefined;
+  return isPlain ? [on(shardOfPartition(topic, placement % homes.length))] : undefined;
 }
 
 function publishCallOf(change: TopicChange): PublishCall | undefined {

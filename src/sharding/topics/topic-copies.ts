@@ -39,13 +39,13 @@ import { readIdentity } from "../../engine/layout/rows.ts";
 import type { Identity } from "../../engine/layout/rows.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { RowMover } from "../moves/row-mover.ts";
-import type { CopyProgress, Piece } from "../moves/row-sender.ts";
+import type { CopyProgress, CopyPiece } from "../moves/row-sender.ts";
 import { topicRows } from "./moving-topic.ts";
 import type { MovingTopic } from "./moving-topic.ts";
 
 /** How long a move waits for deliveries that it would have to revoke. */
 const QUIET_MS_MAX = 1_000;
-const QUIET_LOOK_MS = 5;
+const QUIET_POLL_MS = 5;
 /**
  * Each shard has its own range of group ids, which makes them unique across shards. The meta shard
  * uses the ids below this value.
@@ -62,14 +62,14 @@ export interface NewTopic {
 }
 
 /** A topic, or the partitions of a topic, that a shard should have. */
-export interface KeptTopic extends Pick<TopicRow, "id" | "homes" | "held" | "keyless"> {
+export interface TopicAssignment extends Pick<TopicRow, "id" | "homes" | "held" | "keyless"> {
   /** The data for creating the topic, in case the shard has missed create(). */
   readonly ifMissing?: NewTopic;
 }
 
 type NamedGroups = ReadonlyMap<string, GroupRow>;
 
-export interface CopyCalls {
+export interface TopicCopyCalls {
   /** Opens a topic that has no rows anywhere yet. */
   create(topic: NewTopic): void;
   /** Makes this shard the source of a move. */
@@ -102,11 +102,11 @@ export interface CopyCalls {
    * Makes the shard keep exactly the `topics` that the meta shard has durably assigned to it. The
    * topic `moving` is left unchanged.
    */
-  keep(whose: Identity, topics: readonly KeptTopic[], moving: number | undefined): void;
+  keep(whose: Identity, topics: readonly TopicAssignment[], moving: number | undefined): void;
 }
 
-export class TopicCopies {
-  readonly service: LinkService<CopyCalls>;
+export class TopicCopier {
+  readonly service: LinkService<TopicCopyCalls>;
   readonly #parts: TopicParts;
   readonly #rows: RowMover<MovingTopic, TopicRow>;
   /** Whether this shard is sending only some partitions of a topic. */
@@ -137,7 +137,7 @@ export class TopicCopies {
     // A rollback may have undone the closing of the topic.
     shard.attach({ rebuild: () => this.#interrupt() });
     links.onDown((other) => other === META_SHARD && this.#interrupt());
-    this.service = links.offer<CopyCalls>("topic copies", {
+    this.service = links.offer<TopicCopyCalls>("topic copies", {
       create: (_from, topic) => {
         this.#create(topic);
         return shard.tipDurable();
@@ -169,7 +169,7 @@ export class TopicCopies {
   }
 
   /** Keeps the given partitions of a topic whose rows are here, and removes the others. */
-  settle(topic: Topic, kept: KeptTopic, row: TopicRow = topic.row): void {
+  settle(topic: Topic, kept: TopicAssignment, row: TopicRow = topic.row): void {
     const { model, shard, links } = this.#parts;
     const { homes, held } = kept;
     if (topic.away === undefined && String(topic.held) === String(held)) {
@@ -230,7 +230,7 @@ export class TopicCopies {
 
   #checkDivisible(topic: Topic): void {
     if (topic.away !== undefined) throw movedAway(topic.name);
-    const why = this.#sendsPart ? whyWhole(this.#parts, topic) : undefined;
+    const why = this.#sendsPart ? whyIndivisible(this.#parts, topic) : undefined;
     if (why === undefined) return;
     throw new CronosError("INVALID_ARGUMENT", `Its partitions must stay together: ${why}`);
   }
@@ -244,7 +244,7 @@ export class TopicCopies {
       return out.every((delivery) => delivery.group.topic !== topic || outlivesMove(delivery));
     };
     const until = clock.monotonic() + QUIET_MS_MAX;
-    while (!isQuiet() && clock.monotonic() < until) await sleep(clock, QUIET_LOOK_MS);
+    while (!isQuiet() && clock.monotonic() < until) await sleep(clock, QUIET_POLL_MS);
     return isQuiet();
   }
 
@@ -314,7 +314,7 @@ export class TopicCopies {
     model.catalog.replace(tx, ref, { ...row, homes: undefined, held: undefined, away: links.own });
   }
 
-  #indexIds({ rows }: Piece, row: TopicRow): void {
+  #indexIds({ rows }: CopyPiece, row: TopicRow): void {
     const { model, shard } = this.#parts;
     const whole = { ...row, homes: undefined, held: undefined, away: undefined };
     const copy = new Topic(this.#topic(row.id).ref, whole);
@@ -333,7 +333,7 @@ export class TopicCopies {
   }
 
   /** Opens the topics synchronously, because calls for them may directly follow on the link. */
-  #keep(topics: readonly KeptTopic[], moving: number | undefined): Promise<void> {
+  #keep(topics: readonly TopicAssignment[], moving: number | undefined): Promise<void> {
     const { model, shard } = this.#parts;
     const byId = new Map(topics.map((each) => [each.id, each]));
     for (const topic of Array.from(model.catalog.topics())) {
@@ -353,7 +353,7 @@ export class TopicCopies {
  * Returns the reason why a topic cannot be divided, if any. Each of these features would need round
  * trips between its shards.
  */
-export function whyWhole({ model, shard }: TopicParts, topic: Topic): string | undefined {
+export function whyIndivisible({ model, shard }: TopicParts, topic: Topic): string | undefined {
   const has = (prefix: Key): boolean => {
     return [...shard.tip.range(prefix, prefixEnd(prefix), { limit: 1 })].length > 0;
   };

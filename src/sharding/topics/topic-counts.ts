@@ -4,8 +4,8 @@
  */
 import type { EventCounts } from "../../engine/events/event-counts.ts";
 import { within } from "../../ports/sleep.ts";
-import { addedUp } from "./join-parts.ts";
-import { countsOfShards } from "./routed-events.ts";
+import { sumFields } from "./join-parts.ts";
+import { perShardCountNames } from "./routed-events.ts";
 import type { TopicCalls } from "./topic-calls.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
@@ -35,6 +35,6 @@ export class TopicCounts {
     });
     const own = events.counts();
     const others = (await Promise.all(answers)).filter((each) => each !== undefined);
-    return addedUp(own, others, countsOfShards);
+    return sumFields(own, others, perShardCountNames);
   };
 }

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 import { sleep } from "../../ports/sleep.ts";
-import { ROUND_MS } from "../placement/load-balancer.ts";
-import { KeptMetrics } from "./topic-loads.ts";
+import { BALANCER_ROUND_MS } from "../placement/load-balancer.ts";
+import { BufferedMetrics } from "./topic-loads.ts";
 
-test("KeptMetrics buffers event metrics until they are taken, and rounds the lags", () => {
-  const metrics = new KeptMetrics();
+test("BufferedMetrics buffers event metrics until they are taken, and rounds the lags", () => {
+  const metrics = new BufferedMetrics();
   metrics.count("eventsPublished", 2);
   metrics.count("eventsPublished");
   metrics.count("scheduleRuns");
@@ -40,7 +40,7 @@ test("a topic too busy for one shard is divided, unless it has partition keys", 
     ["plain", {}],
   ] as const) {
     for (const from of [0, 6_000]) await world.publish(topic, 6_000, { from, meta });
-    await world.all.until(sleep(world.all.time, ROUND_MS + 1_000), 20);
+    await world.all.until(sleep(world.all.time, BALANCER_ROUND_MS + 1_000), 20);
   }
   assert.deepEqual(
     [world.homesOf("keyed"), world.homesOf("plain")],

@@ -4,14 +4,14 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/common/metrics.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { within } from "../../ports/sleep.ts";
-import { whyWhole } from "./topic-copies.ts";
+import { whyIndivisible } from "./topic-copies.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
 const REPORT_MS = 1_000;
-const ANSWER_MS_MAX = 1_000;
-const keptCounters = /^(?:events|scheduleRuns|documents|indexKeys)/;
+const REPLY_MS_MAX = 1_000;
+const bufferedCounters = /^(?:events|scheduleRuns|documents|indexKeys)/;
 
-interface Kept {
+interface MetricsBatch {
   readonly counts: ReadonlyMap<EngineCounter, number>;
   /** The number of events for each firing lag in ms. */
   readonly lags: ReadonlyMap<number, number>;
@@ -21,19 +21,19 @@ interface Kept {
  * Buffers some metrics until the meta shard collects them, in a process that does not serve metrics
  * itself.
  */
-export class KeptMetrics implements EngineMetrics {
+export class BufferedMetrics implements EngineMetrics {
   #counts = new Map<EngineCounter, number>();
   #lags = new Map<number, number>();
 
   count(counter: EngineCounter, by = 1): void {
-    if (keptCounters.test(counter)) add(this.#counts, counter, by);
+    if (bufferedCounters.test(counter)) add(this.#counts, counter, by);
   }
 
   observe(timing: EngineTiming, durationMs: number, times = 1): void {
     if (timing === "fireLag") add(this.#lags, Number(durationMs.toPrecision(2)), times);
   }
 
-  take(): Kept {
+  take(): MetricsBatch {
     const kept = { counts: this.#counts, lags: this.#lags };
     this.#counts = new Map();
     this.#lags = new Map();
@@ -41,7 +41,7 @@ export class KeptMetrics implements EngineMetrics {
   }
 }
 
-export interface Published {
+export interface TopicPublishCount {
   readonly topicId: number;
   readonly events: number;
   readonly isDivisible: boolean;
@@ -49,14 +49,17 @@ export interface Published {
 
 interface Calls {
   /** Returns the publish counts and metrics since the last report. */
-  report(): { readonly published: readonly Published[]; readonly kept: Kept | undefined };
+  report(): {
+    readonly published: readonly TopicPublishCount[];
+    readonly kept: MetricsBatch | undefined;
+  };
 }
 
 export class TopicLoads {
   readonly #parts: TopicParts;
   readonly #service: LinkService<Calls>;
   /** The publish counts that all shards have reported since the last take(), by topic id. */
-  readonly #published = new Map<number, Published>();
+  readonly #published = new Map<number, TopicPublishCount>();
   #timer: Timer | undefined;
 
   constructor(parts: TopicParts) {
@@ -72,10 +75,11 @@ export class TopicLoads {
             const topic = model.catalog.byId(topicId);
             // With partition keys, checking the ids would cost the meta shard as much as dividing
             // the topic saves.
-            const isDivisible = topic?.isKeyless === true && whyWhole(parts, topic) === undefined;
+            const isDivisible =
+              topic?.isKeyless === true && whyIndivisible(parts, topic) === undefined;
             return { topicId, events, isDivisible };
           }),
-          kept: metrics instanceof KeptMetrics ? metrics.take() : undefined,
+          kept: metrics instanceof BufferedMetrics ? metrics.take() : undefined,
         };
         published = new Map();
         return report;
@@ -84,7 +88,7 @@ export class TopicLoads {
   }
 
   /** Returns the topics that have received events since the last call. Runs on the meta shard. */
-  take(): Published[] {
+  take(): TopicPublishCount[] {
     const published = [...this.#published.values()];
     this.#published.clear();
     return published;
@@ -98,7 +102,7 @@ export class TopicLoads {
     const { clock, links } = this.#parts;
     const collect = async (): Promise<void> => {
       const reports = [META_SHARD, ...links.others].map((shard) => this.#collect(shard));
-      await within(clock, ANSWER_MS_MAX, Promise.allSettled(reports));
+      await within(clock, REPLY_MS_MAX, Promise.allSettled(reports));
       if (!links.isClosed) this.#collectLater();
     };
     this.#timer = clock.after(REPORT_MS, () => void collect());

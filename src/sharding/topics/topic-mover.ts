@@ -17,17 +17,23 @@ import { databaseId } from "../../engine/common/database-id.ts";
 import { within } from "../../ports/sleep.ts";
 import type { BackgroundTasks } from "../links/background-tasks.ts";
 import { runMove } from "../moves/run-move.ts";
-import { isElsewhere } from "./shared-places.ts";
-import type { SharedPlaces } from "./shared-places.ts";
-import type { KeptTopic, NewTopic, TopicCopies } from "./topic-copies.ts";
+import { isRemoteTopic } from "./shared-places.ts";
+import type { TopicLocations } from "./shared-places.ts";
+import type { TopicAssignment, NewTopic, TopicCopier } from "./topic-copies.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { byShard, homesOf, partitionsOn, placeOf, shardsOf } from "./topic-place.ts";
+import {
+  topicsByShard,
+  partitionShardsOf,
+  partitionsOn,
+  locationOfTopic,
+  shardsOfTopic,
+} from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 
 /** How long an optional move and a required move wait for calls in progress. */
 const DRAIN_MS = { optional: 500, needed: 10_000 } as const;
 
-export interface Move {
+export interface TopicMoveTask {
   readonly topicId: number;
   readonly to: number;
   /** The partitions to move. If it is omitted, the whole topic moves. */
@@ -39,7 +45,7 @@ export interface Move {
 }
 
 /** The part of a move that has one source shard. */
-interface Leg extends Move {
+interface SourceMove extends TopicMoveTask {
   readonly from: number;
   readonly moving: readonly number[];
   /** The shard of every partition after this part of the move. */
@@ -55,16 +61,16 @@ export interface MovedTopic {
   readonly to: number;
 }
 
-export interface MoverParts extends TopicParts {
+export interface TopicMoverParts extends TopicParts {
   readonly tasks: BackgroundTasks;
   readonly routes: TopicRoutes;
-  readonly places: SharedPlaces;
-  readonly copies: TopicCopies;
+  readonly places: TopicLocations;
+  readonly copies: TopicCopier;
 }
 
 export class TopicMover {
   onMoved: (moved: MovedTopic) => void = () => {};
-  readonly #parts: MoverParts;
+  readonly #parts: TopicMoverParts;
   #last: Promise<unknown> = Promise.resolve();
   #moving: number | undefined;
   /** The time left for each delivery, once the topic is closed. */
@@ -74,11 +80,11 @@ export class TopicMover {
   /** The number of required moves that are queued or running. */
   #needed = 0;
 
-  constructor(parts: MoverParts) {
+  constructor(parts: TopicMoverParts) {
     const { model, links, shard, routes, places } = parts;
     this.#parts = parts;
     for (const topic of Array.from(model.catalog.topics())) {
-      if (isElsewhere(topic)) routes.placed.set(topic.id, placeOf(topic));
+      if (isRemoteTopic(topic)) routes.placed.set(topic.id, locationOfTopic(topic));
       if (!topic.isWhole) void this.#tidyUp(topic.id);
     }
     links.onUp((other) => void this.#sendTopics(other));
@@ -96,7 +102,7 @@ export class TopicMover {
    * Queues a move. Resolves when the topic is on the target or no longer exists, and rejects if the
    * move fails.
    */
-  move(move: Move): Promise<void> {
+  move(move: TopicMoveTask): Promise<void> {
     const check = (): void => {
       // An optional move yields to a required move, which a transaction may be waiting for.
       if (!move.isNeeded && this.#needed > 0) throw inUse();
@@ -123,7 +129,7 @@ export class TopicMover {
     const create = async (): Promise<void> => {
       await shard.tipDurable().catch(() => {});
       if (created === undefined || model.catalog.byId(topicId) !== created) return;
-      routes.placed.set(topicId, placeOf(created));
+      routes.placed.set(topicId, locationOfTopic(created));
       await copies.service.call(to, "create", this.#asNew(created)).catch(() => {
         this.#complete.delete(to);
         return this.#sendTopics(to);
@@ -140,24 +146,24 @@ export class TopicMover {
     return { ref, row, key: this.#parts.model.dispatcher.open.key };
   }
 
-  async #move(move: Move): Promise<void> {
+  async #move(move: TopicMoveTask): Promise<void> {
     await this.#parts.routes.creating.get(move.topicId);
     for (;;) {
       const topic = this.#parts.model.catalog.byId(move.topicId);
       if (topic === undefined) return;
-      const before = homesOf(topic);
+      const before = partitionShardsOf(topic);
       const wanted = new Set(move.partitions ?? before.keys());
       const from = before.find((home, partition) => home !== move.to && wanted.has(partition));
       if (from === undefined) return;
       const homes = before.map((home, at) => (home === from && wanted.has(at) ? move.to : home));
       const moving = partitionsOn(before, from).filter((partition) => wanted.has(partition));
-      const joinsOthers = shardsOf(topic).includes(move.to);
-      await this.#moveLeg(topic, { ...move, from, moving, homes, joinsOthers });
+      const joinsOthers = shardsOfTopic(topic).includes(move.to);
+      await this.#moveFromSource(topic, { ...move, from, moving, homes, joinsOthers });
       if (this.#parts.links.isClosed) return;
     }
   }
 
-  #moveLeg(topic: Topic, leg: Leg): Promise<void> {
+  #moveFromSource(topic: Topic, leg: SourceMove): Promise<void> {
     const { topicId, from, to, moving } = leg;
     leg.check();
     this.#moving = topicId;
@@ -191,7 +197,7 @@ export class TopicMover {
    * Releases the hold. Consumers resubscribe first, so that held acknowledgements find their
    * deliveries.
    */
-  async #resume({ from, to }: Leg): Promise<void> {
+  async #resume({ from, to }: SourceMove): Promise<void> {
     const { clock, places, copies } = this.#parts;
     const times = new Map(this.#times);
     this.#times.clear();
@@ -201,7 +207,7 @@ export class TopicMover {
     places.hold(undefined);
   }
 
-  async #begin(topic: Topic, leg: Leg): Promise<void> {
+  async #begin(topic: Topic, leg: SourceMove): Promise<void> {
     const { service } = this.#parts.copies;
     const { topicId, from, to, homes, moving: partitions, joinsOthers } = leg;
     const part = isWhole(leg) ? undefined : { partitions, isLast: !homes.includes(from) };
@@ -210,13 +216,13 @@ export class TopicMover {
     await service.call(to, "receive", from, { topicId, part }, joinsOthers ? undefined : added);
   }
 
-  #pull({ from, to, check }: Leg, isFinal: boolean) {
+  #pull({ from, to, check }: SourceMove, isFinal: boolean) {
     check();
     return this.#parts.copies.service.call(to, "pull", from, isFinal);
   }
 
   /** Resolves with the row of the closed topic when the target has all of it. */
-  async #copyRest(leg: Leg): Promise<TopicRow> {
+  async #copyRest(leg: SourceMove): Promise<TopicRow> {
     const { topicId, from, to } = leg;
     const { service } = this.#parts.copies;
     let piece = await this.#pull(leg, true);
@@ -228,7 +234,7 @@ export class TopicMover {
     return piece.state;
   }
 
-  async #close(shards: readonly number[], { topicId, isNeeded, check }: Leg): Promise<void> {
+  async #close(shards: readonly number[], { topicId, isNeeded, check }: SourceMove): Promise<void> {
     const { clock, routes, places, copies } = this.#parts;
     places.hold([topicId, "publishes"]);
     const quiet = await Promise.all(shards.map((at) => copies.service.call(at, "quiet", topicId)));
@@ -243,7 +249,7 @@ export class TopicMover {
     }
   }
 
-  async #commit({ topicId, homes: all }: Leg, given: TopicRow): Promise<void> {
+  async #commit({ topicId, homes: all }: SourceMove, given: TopicRow): Promise<void> {
     const { model, shard, routes, places, copies } = this.#parts;
     const topic = model.catalog.byId(topicId);
     if (topic === undefined) return;
@@ -262,7 +268,7 @@ export class TopicMover {
     }
     await shard.tipDurable();
     const now = model.catalog.byId(topicId);
-    if (now !== undefined && isElsewhere(now)) routes.placed.set(topicId, placeOf(now));
+    if (now !== undefined && isRemoteTopic(now)) routes.placed.set(topicId, locationOfTopic(now));
     else routes.placed.delete(topicId);
     places.changed(topicId);
   }
@@ -273,7 +279,8 @@ export class TopicMover {
     const tidy = async (): Promise<void> => {
       const topic = this.#moving === topicId ? undefined : model.catalog.byId(topicId);
       if (topic === undefined) return;
-      if (shardsOf(topic).includes(META_SHARD)) copies.settle(topic, keptOn(topic.row, META_SHARD));
+      if (shardsOfTopic(topic).includes(META_SHARD))
+        copies.settle(topic, keptOn(topic.row, META_SHARD));
       else shard.run((tx) => deleteTopicRows(tx, topicId));
     };
     const tidied = tidy().catch(
@@ -288,7 +295,7 @@ export class TopicMover {
     const place = routes.placed.get(topicId);
     if (place === undefined || model.catalog.byId(topicId) !== undefined) return;
     routes.placed.delete(topicId);
-    for (const shard of shardsOf(place)) void this.#sendTopics(shard);
+    for (const shard of shardsOfTopic(place)) void this.#sendTopics(shard);
   }
 
   /** Sends a shard its list of topics. Resolves after the first attempt; onUp sends it again. */
@@ -296,7 +303,7 @@ export class TopicMover {
     const { links, routes, copies, model, shard: meta } = this.#parts;
     const tell = async (): Promise<void> => {
       if (shard === META_SHARD || links.to(shard) === undefined) return;
-      const own = (byShard(routes.placed.values()).get(shard) ?? []).map((place) => {
+      const own = (topicsByShard(routes.placed.values()).get(shard) ?? []).map((place) => {
         const kept = keptOn({ ...place, keyless: place.isKeyless }, shard);
         const mayLack = !this.#complete.has(shard) && place.homes === undefined;
         const topic = mayLack ? model.catalog.byId(place.id) : undefined;
@@ -312,11 +319,14 @@ export class TopicMover {
   }
 }
 
-function isWhole({ moving, homes }: Leg): boolean {
+function isWhole({ moving, homes }: SourceMove): boolean {
   return moving.length === homes.length;
 }
 
-function keptOn({ id, homes, keyless }: Omit<KeptTopic, "held">, shard: number): KeptTopic {
+function keptOn(
+  { id, homes, keyless }: Omit<TopicAssignment, "held">,
+  shard: number,
+): TopicAssignment {
   const held = homes && partitionsOn(homes, shard);
   return { id, homes: shard === META_SHARD ? homes : undefined, held, keyless };
 }

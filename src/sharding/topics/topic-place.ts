@@ -4,18 +4,18 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 
 /** The name and location of a topic, which all processes know. */
-export type TopicPlace = Readonly<
+export type TopicLocation = Readonly<
   Pick<Topic, "id" | "namespaceId" | "name" | "away" | "homes" | "isKeyless" | "awaited">
 >;
 
 /** Copies a topic's location into a plain object that can be sent to other processes. */
-export function placeOf(topic: TopicPlace): TopicPlace {
+export function locationOfTopic(topic: TopicLocation): TopicLocation {
   const { id, namespaceId, name, away, homes, isKeyless, awaited } = topic;
   return { id, namespaceId, name, away, homes, isKeyless, awaited };
 }
 
 /** Returns whether the topic has no shard yet. It gets one with its first event or setting. */
-export function isNewTopic(topic: TopicPlace | undefined): boolean {
+export function isNewTopic(topic: TopicLocation | undefined): boolean {
   return topic === undefined || topic.awaited !== undefined;
 }
 
@@ -23,19 +23,22 @@ export function isNewTopic(topic: TopicPlace | undefined): boolean {
  * Returns the shard of a partition. An unknown partition maps to the shard of partition 0, and an
  * unknown topic to the meta shard.
  */
-export function shardOf(topic: TopicPlace | undefined, partition = 0): number {
+export function shardOfPartition(topic: TopicLocation | undefined, partition = 0): number {
   return topic?.homes?.[partition] ?? topic?.homes?.[0] ?? topic?.away ?? META_SHARD;
 }
 
 /** Returns the topic's distinct shards in partition order, or only the shard of `partition`. */
-export function shardsOf(topic: TopicPlace | undefined, partition?: number): readonly number[] {
+export function shardsOfTopic(
+  topic: TopicLocation | undefined,
+  partition?: number,
+): readonly number[] {
   const homes = partition === undefined ? topic?.homes : undefined;
-  return homes === undefined ? [shardOf(topic, partition)] : [...new Set(homes)];
+  return homes === undefined ? [shardOfPartition(topic, partition)] : [...new Set(homes)];
 }
 
 /** Returns the shard of each partition, even if the topic is not divided. */
-export function homesOf(topic: Topic): readonly number[] {
-  return Array.from({ length: topic.settings.partitions }, (_, at) => shardOf(topic, at));
+export function partitionShardsOf(topic: Topic): readonly number[] {
+  return Array.from({ length: topic.settings.partitions }, (_, at) => shardOfPartition(topic, at));
 }
 
 export function partitionsOn(homes: readonly number[], shard: number): number[] {
@@ -45,10 +48,12 @@ export function partitionsOn(homes: readonly number[], shard: number): number[] 
 /**
  * Groups topics by shard, keeping their order. A divided topic is listed under each of its shards.
  */
-export function byShard<Place extends TopicPlace>(topics: Iterable<Place>): Map<number, Place[]> {
+export function topicsByShard<Place extends TopicLocation>(
+  topics: Iterable<Place>,
+): Map<number, Place[]> {
   const shards = new Map<number, Place[]>();
   for (const topic of topics) {
-    for (const shard of shardsOf(topic)) {
+    for (const shard of shardsOfTopic(topic)) {
       pushTo(shards, shard, topic);
     }
   }

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
 import { sleep } from "../../ports/sleep.ts";
-import { ROUND_MS } from "../placement/load-balancer.ts";
+import { BALANCER_ROUND_MS } from "../placement/load-balancer.ts";
 
 async function keepBusy(world: TopicShards, topics: readonly string[]): Promise<void> {
   world.all.shards(0).loadBalancer.mode = () => "on";
   for (let round = 0; round < 2; round++) {
     for (const topic of topics) await world.publish(topic, 5_000, { from: round * 5_000, in: 1e7 });
-    await world.all.until(sleep(world.all.time, ROUND_MS + 1_000), 20);
+    await world.all.until(sleep(world.all.time, BALANCER_ROUND_MS + 1_000), 20);
   }
 }
 

@@ -9,30 +9,30 @@ import { webhookKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
-import type { Unit } from "../placement/next-move.ts";
-import { NewTopics } from "./new-topics.ts";
-import type { NewTopicsParts } from "./new-topics.ts";
-import type { SharedPlaces } from "./shared-places.ts";
+import type { LoadUnit } from "../placement/next-move.ts";
+import { NewTopicPlacer } from "./new-topics.ts";
+import type { NewTopicPlacerParts } from "./new-topics.ts";
+import type { TopicLocations } from "./shared-places.ts";
 import type { TopicLoads } from "./topic-loads.ts";
 import type { TopicMover } from "./topic-mover.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { homesOf, partitionsOn, shardsOf } from "./topic-place.ts";
+import { partitionShardsOf, partitionsOn, shardsOfTopic } from "./topic-place.ts";
 import type { TopicRoutes } from "./topic-routes.ts";
 import { topicUnits } from "./topic-units.ts";
 
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 
 /** The calls that other processes make to the topic placer. */
-export interface PlacementCalls extends Pick<NewTopics, "create" | "settled"> {
+export interface PlacementCalls extends Pick<NewTopicPlacer, "create" | "settled"> {
   gather(topicId: number): void;
 }
 
-export interface PlacerParts extends TopicParts {
+export interface TopicPlacerParts extends TopicParts {
   readonly routes: TopicRoutes;
-  readonly places: SharedPlaces;
+  readonly places: TopicLocations;
   readonly mover: TopicMover;
   readonly loads: TopicLoads;
-  readonly host: NewTopicsParts["host"];
+  readonly host: NewTopicPlacerParts["host"];
   readonly outboxes: { flushAll(): Promise<void> };
   readonly loadBalancer: LoadBalancer;
   /** Returns the shards that own slots both now and in the plan. */
@@ -40,8 +40,8 @@ export interface PlacerParts extends TopicParts {
 }
 
 export class TopicPlacer {
-  readonly newTopics: NewTopics;
-  readonly #parts: PlacerParts;
+  readonly newTopics: NewTopicPlacer;
+  readonly #parts: TopicPlacerParts;
   /**
    * The ids of the topics that have bindings. They are remembered because a binding can leave its
    * group temporarily.
@@ -51,19 +51,19 @@ export class TopicPlacer {
    * The ids of the topics that the balancer must not divide, because they would be consolidated
    * again.
    */
-  readonly #gathered = new Set<number>();
+  readonly #consolidated = new Set<number>();
   /** Moves that calls wait for, by topic and target. */
   readonly #coming = new Map<string, Promise<void>>();
   #timer: Timer;
-  #asked = 0;
+  #manualMoves = 0;
   /** The reason why the last manual move failed, if it did. */
   problem: string | undefined;
 
-  constructor(parts: PlacerParts) {
+  constructor(parts: TopicPlacerParts) {
     const { model, clock } = parts;
     this.#parts = parts;
-    this.#timer = clock.after(LOOK_MS, () => this.#look());
-    this.newTopics = new NewTopics({
+    this.#timer = clock.after(POLL_MS, () => this.#poll());
+    this.newTopics = new NewTopicPlacer({
       ...parts,
       check: (id, to) => this.#check(id, to),
       countOn: (shard) => this.countOn(shard),
@@ -84,7 +84,7 @@ export class TopicPlacer {
 
   /** Whether a manual move is in progress. */
   get isMoving(): boolean {
-    return this.#asked > 0;
+    return this.#manualMoves > 0;
   }
 
   /** Pins the topic to the meta shard. Returns a promise if it has to move here first. */
@@ -101,14 +101,14 @@ export class TopicPlacer {
     const { model, links, routes } = this.#parts;
     const topic = model.catalog.byId(id);
     const held = routes.held(id);
-    this.#gathered.add(id);
+    this.#consolidated.add(id);
     if (held !== undefined) return held.then(() => this.gather({ id }));
     // An earlier release has schedules, webhooks and transactions only on the meta shard.
     if (topic?.isWhole === false && links.olderNode !== undefined)
       return this.#bring(id, META_SHARD);
     if (topic?.homes === undefined) return undefined;
     const owners = this.#parts.owners();
-    const homes = shardsOf(topic).filter((shard) => owners.includes(shard));
+    const homes = shardsOfTopic(topic).filter((shard) => owners.includes(shard));
     return this.#bring(id, homes.find((shard) => shard !== META_SHARD) ?? META_SHARD);
   }
 
@@ -116,7 +116,7 @@ export class TopicPlacer {
   place(topic: Topic, to: number, partitions?: readonly number[]): void {
     const { mover, routes, model, warn } = this.#parts;
     const { id: topicId } = topic;
-    const homes = homesOf(topic);
+    const homes = partitionShardsOf(topic);
     const wrong = partitions?.findLast((each) => homes[each] === undefined);
     if (wrong !== undefined) {
       const text = `Partitions of ${topic.name} must be from 0 to ${homes.length - 1}`;
@@ -129,8 +129,8 @@ export class TopicPlacer {
     this.newTopics.forget(topicId);
     this.problem = undefined;
     const isThere = (partitions ?? [...homes.keys()]).every((each) => homes[each] === to);
-    if (isThere && this.#asked === 0 && !routes.held(topicId)) return;
-    this.#asked++;
+    if (isThere && this.#manualMoves === 0 && !routes.held(topicId)) return;
+    this.#manualMoves++;
     mover
       .move({ topicId, to, partitions, isNeeded: true, check })
       .catch((error: unknown) => {
@@ -142,7 +142,7 @@ export class TopicPlacer {
         this.problem = `Topic ${topic.name}${which} was not moved: ${why}`;
         warn(this.problem);
       })
-      .finally(() => this.#asked--);
+      .finally(() => this.#manualMoves--);
   }
 
   /**
@@ -168,14 +168,14 @@ export class TopicPlacer {
     await this.#parts.outboxes.flushAll();
   }
 
-  #measure(seconds: number): Unit[] {
+  #measure(seconds: number): LoadUnit[] {
     const { loads, model, mover } = this.#parts;
     return loads.take().flatMap(({ topicId, events, isDivisible }) => {
       const topic = model.catalog.byId(topicId);
       if (topic === undefined) return [];
       return topicUnits(topic, {
         load: events / seconds,
-        isDivisible: isDivisible && !this.#gathered.has(topicId),
+        isDivisible: isDivisible && !this.#consolidated.has(topicId),
         mayMove: () => this.#whyStays(topicId) === undefined,
         move: (to, partitions) => {
           const check = (): void => this.#check(topicId, to);
@@ -201,7 +201,7 @@ export class TopicPlacer {
   #bring(topicId: number, to: number): Promise<void> {
     const { mover, links, model } = this.#parts;
     const move = async (): Promise<void> => {
-      for (const shard of shardsOf(model.catalog.byId(topicId))) await links.whenUp(shard);
+      for (const shard of shardsOfTopic(model.catalog.byId(topicId))) await links.whenUp(shard);
       await mover.move({ topicId, to, isNeeded: true, check: () => this.#check(topicId, to) });
     };
     const key = `${topicId} ${to}`;
@@ -241,12 +241,12 @@ export class TopicPlacer {
     return this.#parts.shard.tip.get(webhookKey(id, group)) !== undefined;
   }
 
-  #look(): void {
+  #poll(): void {
     const { clock, model } = this.#parts;
     this.newTopics.look();
-    for (const ids of [this.#bound, this.#gathered]) {
+    for (const ids of [this.#bound, this.#consolidated]) {
       for (const id of ids) if (!model.catalog.byId(id)) ids.delete(id);
     }
-    this.#timer = clock.after(LOOK_MS, () => this.#look());
+    this.#timer = clock.after(POLL_MS, () => this.#poll());
   }
 }

@@ -5,10 +5,10 @@
  */
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { TopicParts } from "./topic-parts.ts";
-import { byShard, shardsOf } from "./topic-place.ts";
-import type { TopicPlace } from "./topic-place.ts";
+import { topicsByShard, shardsOfTopic } from "./topic-place.ts";
+import type { TopicLocation } from "./topic-place.ts";
 
-export type Held = "publishes" | "all";
+export type HeldCalls = "publishes" | "all";
 
 interface Hold {
   readonly topicId: number;
@@ -19,11 +19,11 @@ interface Hold {
   readonly first: (() => Promise<unknown>)[];
 }
 
-export interface CallPlace {
+export interface TopicCallScope {
   /**
    * Returns the current locations of the call's topics, or undefined if the call may use any topic.
    */
-  readonly topics: () => readonly (TopicPlace | undefined)[] | undefined;
+  readonly topics: () => readonly (TopicLocation | undefined)[] | undefined;
   readonly isPublish?: boolean;
   /**
    * Whether the call may block indefinitely. A move does not wait for such a call, which ends when
@@ -36,7 +36,7 @@ export class TopicRoutes {
   /**
    * The durably stored locations of the topics that are at least partly outside of the meta shard.
    */
-  readonly placed = new Map<number, TopicPlace>();
+  readonly placed = new Map<number, TopicLocation>();
   /**
    * The pending creations of new topics on other shards, by topic id. Only the meta shard has any.
    */
@@ -54,14 +54,14 @@ export class TopicRoutes {
 
   /** The shards other than the meta shard that have topics. */
   get others(): readonly number[] {
-    return [...byShard(this.placed.values()).keys()].filter((shard) => shard !== META_SHARD);
+    return [...topicsByShard(this.placed.values()).keys()].filter((shard) => shard !== META_SHARD);
   }
 
   /**
    * Runs `work` once its topics are available, which is usually immediately, and keeps them from
    * moving until it ends.
    */
-  async run<T>(place: CallPlace, work: () => Promise<T>): Promise<T> {
+  async run<T>(place: TopicCallScope, work: () => Promise<T>): Promise<T> {
     let topics = place.topics();
     for (let wait = this.#wait(place, topics); wait; wait = this.#wait(place, topics)) {
       await wait;
@@ -78,18 +78,18 @@ export class TopicRoutes {
   }
 
   /** Calls run() for a single topic, which may not exist. */
-  at<Found extends TopicPlace | undefined, T>(
+  at<Found extends TopicLocation | undefined, T>(
     find: () => Found,
     work: (topic: Found) => Promise<T>,
   ): Promise<T> {
     return this.run({ topics: () => [find()] }, () => work(find()));
   }
 
-  mustWait(place: CallPlace): boolean {
+  mustWait(place: TopicCallScope): boolean {
     return this.#wait(place, place.topics()) !== undefined;
   }
 
-  hold(topicId: number, what: Held): void {
+  hold(topicId: number, what: HeldCalls): void {
     let end = (): void => {};
     const over = this.#hold?.over ?? new Promise<void>((resolve) => (end = resolve));
     this.#hold ??= { topicId, isForAll: false, over, end, first: [] };
@@ -133,7 +133,10 @@ export class TopicRoutes {
     await Promise.allSettled(calls.map(([call]) => call));
   }
 
-  #wait(place: CallPlace, topics: ReturnType<CallPlace["topics"]>): Promise<void> | undefined {
+  #wait(
+    place: TopicCallScope,
+    topics: ReturnType<TopicCallScope["topics"]>,
+  ): Promise<void> | undefined {
     const hold = this.#hold;
     if (hold !== undefined && (hold.isForAll || place.isPublish === true)) {
       if (topics?.some((topic) => topic?.id === hold.topicId) ?? true) return hold.over;
@@ -142,7 +145,7 @@ export class TopicRoutes {
     let starting = links.whenUp(META_SHARD);
     for (const topic of topics ?? []) {
       if (topic !== undefined) starting ??= this.creating.get(topic.id);
-      for (const shard of shardsOf(topic)) starting ??= links.whenUp(shard);
+      for (const shard of shardsOfTopic(topic)) starting ??= links.whenUp(shard);
     }
     return starting;
   }

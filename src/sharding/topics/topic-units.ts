@@ -1,7 +1,7 @@
 /** A topic as the balancer sees it: one unit on each shard that has partitions of it. */
 import type { Topic } from "../../models/events/topics/topic.ts";
-import type { Unit } from "../placement/next-move.ts";
-import { homesOf, partitionsOn, shardsOf } from "./topic-place.ts";
+import type { LoadUnit } from "../placement/next-move.ts";
+import { partitionShardsOf, partitionsOn, shardsOfTopic } from "./topic-place.ts";
 
 export interface BusyTopic {
   /** The number of events per second, which is assumed to be spread evenly over the partitions. */
@@ -11,10 +11,13 @@ export interface BusyTopic {
   readonly move: (to: number, partitions: readonly number[]) => Promise<void>;
 }
 
-export function topicUnits(topic: Topic, { load, isDivisible, mayMove, move }: BusyTopic): Unit[] {
-  const homes = homesOf(topic);
+export function topicUnits(
+  topic: Topic,
+  { load, isDivisible, mayMove, move }: BusyTopic,
+): LoadUnit[] {
+  const homes = partitionShardsOf(topic);
   const partitionLoad = load / homes.length;
-  const unitOf = (shard: number, partitions: readonly number[]): Unit => ({
+  const unitOf = (shard: number, partitions: readonly number[]): LoadUnit => ({
     id: `topic ${topic.id}`,
     shard,
     load: partitionLoad * partitions.length,
@@ -25,5 +28,5 @@ export function topicUnits(topic: Topic, { load, isDivisible, mayMove, move }: B
       return isDivisible && count > 0 ? unitOf(shard, partitions.slice(-count)) : undefined;
     },
   });
-  return shardsOf(topic).map((shard) => unitOf(shard, partitionsOn(homes, shard)));
+  return shardsOfTopic(topic).map((shard) => unitOf(shard, partitionsOn(homes, shard)));
 }

@@ -46,7 +46,7 @@ export interface ClaimedStamp {
   readonly claim: number;
 }
 
-export interface Committed {
+export interface CommitResult {
   readonly place: CommitPosition | undefined;
   /** The replies of the commands that ran at commit. */
   readonly results: readonly Buffer[];

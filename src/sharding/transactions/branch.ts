@@ -18,17 +18,17 @@ import type { Transaction } from "../../shard/transaction.ts";
 import { exclusiveFootprint, PRIORITIES_AWAITED_MAX } from "../../shard/turns.ts";
 import type { TransactionFootprint, StoredKeyRangeSet } from "../../shard/turns.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import type { BeginRequest, ClaimedStamp, CommitRequest, Committed } from "./branch-messages.ts";
+import type { BeginRequest, ClaimedStamp, CommitRequest, CommitResult } from "./branch-messages.ts";
 import { CommandAdmission } from "./command-admission.ts";
 import type { AdmissionHost, AdmissionState } from "./command-admission.ts";
-import type { Decisions } from "./decisions.ts";
-import { Doubts } from "./doubts.ts";
-import type { Claim } from "./held-rows.ts";
-import { covers } from "./key-locks.ts";
+import type { CommitDecisions } from "./decisions.ts";
+import { InDoubtReads } from "./doubts.ts";
+import type { RowClaim } from "./held-rows.ts";
+import { lockCovers } from "./key-locks.ts";
 import type { KeyLock, LockRequest } from "./key-locks.ts";
-import { footprintOf, stampClaims } from "./lock-names.ts";
-import { processGone, voided, withoutQuotas } from "../links/own-shard.ts";
-import type { Prepared } from "./prepared.ts";
+import { lockFootprintOf, stampClaims } from "./lock-names.ts";
+import { reasonProcessDown, abortedError, withoutQuotas } from "../links/own-shard.ts";
+import type { PreparedTransactions } from "./prepared.ts";
 import { allDocumentRows, RowFootprint } from "./row-footprint.ts";
 
 /** How long a branch keeps its lock without a message from the coordinator. */
@@ -36,8 +36,8 @@ const LOCK_MS_MAX = 10_000;
 const allKeys: LockRequest = { names: undefined, isWrite: true };
 
 export interface BranchHost extends AdmissionHost {
-  readonly prepared: Prepared;
-  readonly decisions: Decisions;
+  readonly prepared: PreparedTransactions;
+  readonly decisions: CommitDecisions;
   /** The branches that are open, by the ids of their transactions. */
   readonly open: Map<string, Branch>;
 }
@@ -48,9 +48,9 @@ interface OpenTransaction extends Omit<BeginRequest, "lock">, AdmissionState {
    * commit. See held-rows.ts.
    */
   readonly rows: RowFootprint;
-  claim: Claim | undefined;
+  claim: RowClaim | undefined;
   timer: Timer | undefined;
-  inDoubtReads: Doubts | undefined;
+  inDoubtReads: InDoubtReads | undefined;
   /** The transaction's stamp, if it was requested before the commit. */
   stamp: Uint8Array | undefined;
   isEnding: boolean;
@@ -127,7 +127,7 @@ export class Branch {
       stamp: undefined,
       isEnding: false,
     };
-    // Otherwise Decisions could abort one branch, and the other could still commit.
+    // Otherwise CommitDecisions could abort one branch, and the other could still commit.
     assert(!this.#host.open.has(open.id), "A transaction must have one branch on a shard");
     this.#open = open;
     this.admission.setTransaction(open);
@@ -159,7 +159,7 @@ export class Branch {
     const { routes, shard } = this.#host;
     open.mayMiss = routes.map.isMoving;
     open.awaited = this.#host.maps.awaited;
-    open.inDoubtReads = new Doubts(this.#host, this.#host.prepared);
+    open.inDoubtReads = new InDoubtReads(this.#host, this.#host.prepared);
     await this.session.begin(open.isExclusive);
     const { transaction } = this.session;
     if (this.#open === undefined && transaction !== undefined) this.session.rollback(transaction);
@@ -191,7 +191,7 @@ export class Branch {
     const open = this.#open;
     const { transaction } = this.session;
     if (open === undefined || transaction?.snapshot.renew() !== true) return undefined;
-    open.inDoubtReads = new Doubts(this.#host, this.#host.prepared);
+    open.inDoubtReads = new InDoubtReads(this.#host, this.#host.prepared);
     return transaction;
   }
 
@@ -226,7 +226,7 @@ export class Branch {
     if (open?.lock === undefined) return;
     open.timer?.cancel();
     open.timer = this.#host.clock.after(LOCK_MS_MAX, () => {
-      this.session.transaction?.end(voided("it held its keys for too long"));
+      this.session.transaction?.end(abortedError("it held its keys for too long"));
       if (!open.isEnding) this.#unlock(open);
     });
   }
@@ -234,7 +234,7 @@ export class Branch {
   /** Runs operations outside of the transaction, on keys that the transaction has locked. */
   whileLocked<T>(run: () => T): T {
     const lock = this.#open?.lock;
-    if (lock === undefined) throw voided("it held its keys for too long");
+    if (lock === undefined) throw abortedError("it held its keys for too long");
     this.keepAlive();
     return this.#host.locks.as(lock, run);
   }
@@ -271,7 +271,7 @@ export class Branch {
     return place && claim > stampClaims.none ? { bytes: place.stamp, claim } : undefined;
   }
 
-  async commit(request: CommitRequest): Promise<Committed> {
+  async commit(request: CommitRequest): Promise<CommitResult> {
     const { token, among } = request;
     const { shard, locks, held, links, decisions } = this.#host;
     this.#noteRows();
@@ -283,7 +283,7 @@ export class Branch {
       // The commit must wait for prepared transactions that hold rows which this transaction has
       // read. Nothing is ever prepared on the meta shard.
       if (transaction.hasWrites && links.own !== META_SHARD) {
-        const needed = footprintOf(transaction);
+        const needed = lockFootprintOf(transaction);
         transaction.checkAtCommit(() => {
           locks.require(needed);
           held.require(open.rows);
@@ -330,9 +330,9 @@ export class Branch {
     const { assumedPaths } = this.session;
     const { open, transaction } = this.#ending();
     try {
-      const needed = footprintOf(transaction);
+      const needed = lockFootprintOf(transaction);
       const lock = (open.lock ??= locks.take(needed));
-      if (!covers(lock, needed)) throw voided("its namespace was changed meanwhile");
+      if (!lockCovers(lock, needed)) throw abortedError("its namespace was changed meanwhile");
       await lock.granted;
       if (!open.rows.isEmpty) await this.#claim(open, open.rows);
       const waitsForRoom = transaction.hasWrites && !transaction.holdsWrites;
@@ -411,5 +411,5 @@ export class Branch {
 }
 
 function ended(): Error {
-  return voided(processGone);
+  return abortedError(reasonProcessDown);
 }

@@ -12,13 +12,18 @@ import type { Session } from "../../engine/sessions/session.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { Branch } from "./branch.ts";
 import type { BranchHost } from "./branch.ts";
-import type { KeyNeed } from "./command-admission.ts";
-import type { BeginRequest, ClaimedStamp, CommitRequest, Committed } from "./branch-messages.ts";
+import type { KeyAccess } from "./command-admission.ts";
+import type { BeginRequest, ClaimedStamp, CommitRequest, CommitResult } from "./branch-messages.ts";
 import { keyOperations } from "./key-operations.ts";
 import type { KeyOperation } from "./key-operations.ts";
-import { namespacesChanged, processGone, slotsMoved, voided } from "../links/own-shard.ts";
+import {
+  reasonNamespacesChanged,
+  reasonProcessDown,
+  reasonSlotsMoved,
+  abortedError,
+} from "../links/own-shard.ts";
 
-export interface OperationRequest extends KeyNeed {
+export interface OperationRequest extends KeyAccess {
   readonly namespace: string;
   readonly assumed: AssumedNamespace | undefined;
   /** The id of the caller's transaction, if it has one. */
@@ -53,7 +58,7 @@ export interface BranchCalls {
   prepare(client: number, decider: number, holdsNothing?: boolean): ClaimedStamp | undefined;
   /** Waits until the preceding prepare() has its locks. See Branch.holdsLocks. */
   holdsLocks(client: number): boolean;
-  commit(client: number, request: CommitRequest): Committed;
+  commit(client: number, request: CommitRequest): CommitResult;
   rollback(client: number): void;
   close(client: number): void;
   /** Asks the coordinator to add a shard whose documents the transaction needs. */
@@ -100,10 +105,11 @@ export class Branches {
       close: (from, client) => this.#close(from, client),
       enlist: (...[, { process, client, id }, shard, isWrite]) => {
         const enlist = this.find(process, client)?.onEnlist;
-        if (enlist === undefined) throw voided("its client has disconnected");
+        if (enlist === undefined) throw abortedError("its client has disconnected");
         enlist(id, shard, isWrite);
       },
-      moved: (_from, id) => host.open.get(id)?.session.transaction?.end(voided(slotsMoved)),
+      moved: (_from, id) =>
+        host.open.get(id)?.session.transaction?.end(abortedError(reasonSlotsMoved)),
       finish: (_from, id, isCommitted) => {
         return isCommitted === undefined ? prepared.resolve(id) : prepared.finish(id, isCommitted);
       },
@@ -153,7 +159,7 @@ export class Branches {
   /** Returns this shard's part of a transaction. Throws CONFLICT if the transaction has ended. */
   transactionAt({ id }: BranchAddress): InteractiveTransaction {
     const transaction = this.#host.open.get(id)?.session.transaction;
-    if (transaction === undefined) throw voided(processGone);
+    if (transaction === undefined) throw abortedError(reasonProcessDown);
     return transaction;
   }
 
@@ -191,10 +197,10 @@ async function operate(
 }
 
 function assume({ session }: Branch, namespaces: readonly AssumedNamespace[]): void {
-  if (session.transaction === undefined) throw voided(processGone);
+  if (session.transaction === undefined) throw abortedError(reasonProcessDown);
   session.transaction.atCommit((tx) => {
     const isTrue = namespaces.every(({ name, id }) => namespaceIn(tx, name).id === id);
-    if (!isTrue) throw voided(namespacesChanged);
+    if (!isTrue) throw abortedError(reasonNamespacesChanged);
   });
 }
 

@@ -8,16 +8,21 @@ import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { BeginRequest } from "./branch-messages.ts";
-import { covers } from "./key-locks.ts";
+import { lockCovers } from "./key-locks.ts";
 import type { KeyLock } from "./key-locks.ts";
-import { stripesOf } from "./lock-names.ts";
-import type { Entries } from "./lock-names.ts";
-import { locksNeeded, notRun, slotsMoved, voided } from "../links/own-shard.ts";
-import type { OwnShard } from "../links/own-shard.ts";
+import { lockStripesOf } from "./lock-names.ts";
+import type { MapEntryKeys } from "./lock-names.ts";
+import {
+  reasonLocksNeeded,
+  abortToNotRun,
+  reasonSlotsMoved,
+  abortedError,
+} from "../links/own-shard.ts";
+import type { LocalShard } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 
 /** The keys and ordered map entries that a command uses. */
-export interface KeyNeed {
+export interface KeyAccess {
   /** The keys in the session's namespace, or undefined for all keys. */
   readonly keys: readonly Key[] | undefined;
   /** Other numbered databases in which the command uses the same keys. */
@@ -25,13 +30,13 @@ export interface KeyNeed {
   /** The header rows to add to the lock that the transaction already holds. See found-locks.ts. */
   readonly further?: readonly Key[];
   /** The entries of the namespace's ordered map. */
-  readonly entries?: Entries | undefined;
+  readonly entries?: MapEntryKeys | undefined;
   readonly isWrite: boolean;
   /** The version of the slot map with which the command was routed. */
   readonly version: number;
 }
 
-export interface AdmissionHost extends OwnShard {
+export interface AdmissionHost extends LocalShard {
   /**
    * Fetches keys that are still on their former shards, or returns undefined if there are none. See
    * mover.ts.
@@ -95,7 +100,7 @@ export class CommandAdmission {
    * Runs a command once its keys are on this shard and not locked by others, which is usually
    * immediately.
    */
-  admit<T>(need: KeyNeed, run: () => T): T | Promise<Awaited<T>> {
+  admit<T>(need: KeyAccess, run: () => T): T | Promise<Awaited<T>> {
     const open = this.#open;
     if (open?.lock !== undefined) {
       if (need.further !== undefined) this.#extend(open.lock, need.further, open.version);
@@ -107,7 +112,7 @@ export class CommandAdmission {
     const { keys } = need;
     const spaces = this.#spacesOf(need);
     const headers = keys && spaces.flatMap((each) => keys.map((key) => each.header(key)));
-    const names = headers?.concat(stripesOf(space.namespaceId, need.entries));
+    const names = headers?.concat(lockStripesOf(space.namespaceId, need.entries));
     const lock = { names, isWrite: need.isWrite };
     const ofKeys = spaces.map((each) => keys && this.#host.fetch(each.namespaceId, keys));
     const ofMap = need.entries && this.#host.maps.fetch(space.namespaceId);
@@ -129,7 +134,7 @@ export class CommandAdmission {
    * RowsLockedError if a key is locked, and UNAVAILABLE if a key may still be on its former shard.
    * The `admitted` keys were already fetched.
    */
-  require(need: KeyNeed, admitted: readonly Key[]): void {
+  require(need: KeyAccess, admitted: readonly Key[]): void {
     const { keys, entries, isWrite } = need;
     const spaces = this.#spacesOf(need);
     const { locks, shard } = this.#host;
@@ -140,9 +145,10 @@ export class CommandAdmission {
       const unfetched = admitted.includes(key) ? spaces.slice(1) : spaces;
       return unfetched.some((each) => shard.tip.get(each.header(key)) === undefined);
     };
-    if (map.isMoving && (keys?.some(mayBeRemote) ?? true)) throw notRun(voided(locksNeeded));
+    if (map.isMoving && (keys?.some(mayBeRemote) ?? true))
+      throw abortToNotRun(abortedError(reasonLocksNeeded));
     const headers = keys && spaces.flatMap((each) => keys.map((key) => each.header(key)));
-    locks.require({ names: headers?.concat(stripesOf(space.namespaceId, entries)), isWrite });
+    locks.require({ names: headers?.concat(lockStripesOf(space.namespaceId, entries)), isWrite });
   }
 
   /** Throws if the slot map has changed since the command was routed or its transaction began. */
@@ -153,7 +159,7 @@ export class CommandAdmission {
   }
 
   /** Returns the keyspaces that a command uses, with the session's keyspace first. */
-  #spacesOf({ databases = [] }: KeyNeed) {
+  #spacesOf({ databases = [] }: KeyAccess) {
     const keys = this.#session.keys();
     return [...new Set([keys.space, ...databases.map((each) => keys.inDatabase(each).space)])];
   }
@@ -165,7 +171,7 @@ export class CommandAdmission {
   #extend(lock: KeyLock, names: readonly Key[], version: number): void {
     const { locks, routes } = this.#host;
     if (version === routes.map.version && locks.extend(lock, names)) return;
-    if (!covers(lock, { names, isWrite: false })) throw voided(locksNeeded);
+    if (!lockCovers(lock, { names, isWrite: false })) throw abortedError(reasonLocksNeeded);
   }
 
   /**
@@ -180,7 +186,7 @@ export class CommandAdmission {
     if (source !== undefined && open?.awaited.includes(source) === true) this.#abortForMove();
     const hasArrived = source === undefined || !maps.awaited.includes(source);
     if (hasArrived && placement.ownerOfMap(namespaceId) === links.own) return;
-    throw notRun(voided("its ordered map is on another shard now"));
+    throw abortToNotRun(abortedError("its ordered map is on another shard now"));
   }
 
   /**
@@ -197,7 +203,7 @@ export class CommandAdmission {
   }
 
   #abortForMove(): never {
-    const error = voided(slotsMoved);
+    const error = abortedError(reasonSlotsMoved);
     this.#session.transaction?.end(error);
     if (this.#open !== undefined) this.onMoved?.(this.#open.id);
     throw error;

@@ -19,9 +19,9 @@ import { decisionKind, preparedKind } from "../../engine/layout/rows.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import { WriteOverlay } from "../../shard/write-overlay.ts";
-import { processGone, voided } from "../links/own-shard.ts";
+import { reasonProcessDown, abortedError } from "../links/own-shard.ts";
 import type { BranchHost } from "./branch.ts";
-import { applyPrepared, Trials } from "./prepared-writes.ts";
+import { applyPrepared, TrialRunner } from "./prepared-writes.ts";
 
 /** How long a slow process can delay the writes of the others, in each try. */
 const DELAYS_MS = [100, 400, 1_600];
@@ -64,7 +64,7 @@ export class ConsistentSnapshots {
   readonly #host: Host;
   readonly #service: LinkService<Calls>;
   readonly #parts = new Map<number, Part>();
-  readonly #trials = new Trials();
+  readonly #trials = new TrialRunner();
   #resume = (): void => {};
   #lastRound = 0;
   #next: { readonly ids: string[]; readonly shards: Promise<readonly number[]> } | undefined;
@@ -199,7 +199,7 @@ export class ConsistentSnapshots {
 
   #partOf(round: number): Part {
     const part = this.#parts.get(round);
-    if (part === undefined) throw voided(processGone);
+    if (part === undefined) throw abortedError(reasonProcessDown);
     return part;
   }
 

@@ -20,22 +20,28 @@ import { allEnded } from "../../engine/common/all-ended.ts";
 import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
 import type { Session, Transactions } from "../../engine/sessions/session.ts";
 import type { Branch } from "./branch.ts";
-import type { BeginRequest, Committed } from "./branch-messages.ts";
+import type { BeginRequest, CommitResult } from "./branch-messages.ts";
 import type { BranchCalls, Branches } from "./branches.ts";
 import type { ConsistentSnapshots } from "./consistent-snapshots.ts";
 import { CrossShardTransaction } from "./cross-shard-transaction.ts";
-import type { BeginOptions, Deferred } from "./cross-shard-transaction.ts";
+import type { BeginOptions, DeferredChanges } from "./cross-shard-transaction.ts";
 import type { LockRequest } from "./key-locks.ts";
-import type { ArgumentsOf, KeyOperation, ResultOf } from "./key-operations.ts";
-import type { Entries } from "./lock-names.ts";
-import { locksNeeded, notDone, notRun, slotsMoved, voided } from "../links/own-shard.ts";
-import type { OwnShard } from "../links/own-shard.ts";
+import type { KeyOperationArguments, KeyOperation, KeyOperationResult } from "./key-operations.ts";
+import type { MapEntryKeys } from "./lock-names.ts";
+import {
+  reasonLocksNeeded,
+  unknownToAborted,
+  abortToNotRun,
+  reasonSlotsMoved,
+  abortedError,
+} from "../links/own-shard.ts";
+import type { LocalShard } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
-import { Trials } from "./prepared-writes.ts";
+import { TrialRunner } from "./prepared-writes.ts";
 
-const trials = new Trials();
+const trials = new TrialRunner();
 
-export interface CoordinatorHost extends OwnShard {
+export interface CoordinatorHost extends LocalShard {
   readonly branches: Branches;
   readonly snapshots: ConsistentSnapshots;
   /** Whether any documents are outside of the meta shard. */
@@ -46,12 +52,12 @@ export interface CoordinatorHost extends OwnShard {
 }
 
 /** The shard, keys and ordered map entries that an operation uses. */
-export interface KeysUse {
+export interface ShardKeyAccess {
   readonly shard: number;
   readonly namespace: string;
   /** The keys, or undefined for all keys of the shard. */
   readonly keys: readonly Key[] | undefined;
-  readonly entries?: Entries;
+  readonly entries?: MapEntryKeys;
   readonly further?: readonly Key[];
   readonly isWrite: boolean;
 }
@@ -96,7 +102,7 @@ export class Coordinator implements Transactions {
     this.branch = host.branches.of(host.links.own, this.client, session);
     this.#reached.add(host.links.own);
     this.branch.onEnlist = (id, shard, isWrite) => {
-      if (this.#open?.id !== id) throw voided("its client has disconnected");
+      if (this.#open?.id !== id) throw abortedError("its client has disconnected");
       this.use(shard, isWrite);
     };
   }
@@ -130,12 +136,12 @@ export class Coordinator implements Transactions {
   }
 
   /** The changes that the open transaction sends at commit. */
-  get deferred(): Deferred | undefined {
+  get deferred(): DeferredChanges | undefined {
     return this.#open?.deferred;
   }
 
-  defer(changes: Deferred): void {
-    if (this.#open === undefined) throw voided("its client has disconnected");
+  defer(changes: DeferredChanges): void {
+    if (this.#open === undefined) throw abortedError("its client has disconnected");
     this.#open.deferred = changes;
   }
 
@@ -166,7 +172,7 @@ export class Coordinator implements Transactions {
    * to the branch.
    */
   reach(shard: number): void {
-    if (this.#isClosed) throw voided("its client has disconnected");
+    if (this.#isClosed) throw abortedError("its client has disconnected");
     this.#reached.add(shard);
   }
 
@@ -180,8 +186,9 @@ export class Coordinator implements Transactions {
     if (open === undefined) return;
     const { routes } = this.#host;
     if (this.failure !== undefined) throw this.failure;
-    if (!open.isIntact(shard)) this.fail(voided(`shard ${shard} was not running`));
-    if (!open.isLocked && open.map.version !== routes.map.version) this.fail(voided(slotsMoved));
+    if (!open.isIntact(shard)) this.fail(abortedError(`shard ${shard} was not running`));
+    if (!open.isLocked && open.map.version !== routes.map.version)
+      this.fail(abortedError(reasonSlotsMoved));
     open.used.add(shard);
     open.hasWrites ||= isWrite;
     open.keepAlive();
@@ -195,17 +202,22 @@ export class Coordinator implements Transactions {
   }
 
   async operate<Name extends KeyOperation>(
-    { shard, ...use }: KeysUse,
+    { shard, ...use }: ShardKeyAccess,
     name: Name,
-    ...args: ArgumentsOf<Name>
-  ): Promise<ResultOf<Name>> {
+    ...args: KeyOperationArguments<Name>
+  ): Promise<KeyOperationResult<Name>> {
     const starting = this.isOpen ? undefined : this.#host.links.whenUp(shard);
     if (starting !== undefined) await starting;
     this.use(shard, use.isWrite);
     const { assumed } = this.branch.session;
     const transaction = this.transactionId;
     const request = { ...use, assumed, transaction, version: this.map.version, name, args };
-    return (await this.#service.call(shard, "operate", this.client, request)) as ResultOf<Name>;
+    return (await this.#service.call(
+      shard,
+      "operate",
+      this.client,
+      request,
+    )) as KeyOperationResult<Name>;
   }
 
   /**
@@ -268,7 +280,8 @@ export class Coordinator implements Transactions {
     const { links, routes } = this.#host;
     if (open?.isLocked !== true || open.links.has(shard)) return;
     // The transaction must not wait for a shard while it holds locks, so it restarts.
-    if (links.whenUp(shard) !== undefined || open.map !== routes.map) throw voided(locksNeeded);
+    if (links.whenUp(shard) !== undefined || open.map !== routes.map)
+      throw abortedError(reasonLocksNeeded);
     await this.#beginOn(open, shard, { lock: { names: [], isWrite: open.hasWriteLocks } });
   }
 
@@ -331,13 +344,13 @@ export class Coordinator implements Transactions {
    * Commits, and also returns the replies of commands that ran at commit. If the outcome is
    * unknown, the error has the detail `isAnswerLost`.
    */
-  end(token?: Key): Promise<Committed> {
+  end(token?: Key): Promise<CommitResult> {
     return this.deferred?.committing(() => this.#end(token)) ?? this.#end(token);
   }
 
-  async #end(token: Key | undefined): Promise<Committed> {
+  async #end(token: Key | undefined): Promise<CommitResult> {
     const open = this.#open;
-    if (open === undefined) throw voided("its client has disconnected");
+    if (open === undefined) throw abortedError("its client has disconnected");
     try {
       const { own } = this.#host.links;
       const { transaction } = this.branch.session;
@@ -351,7 +364,7 @@ export class Coordinator implements Transactions {
       if (open.hasWrites) await this.branch.session.settled()?.catch(() => {});
       return committed;
     } catch (error) {
-      throw open.isLocked ? notRun(error) : error;
+      throw open.isLocked ? abortToNotRun(error) : error;
     } finally {
       if (this.#open === open) this.rollback();
     }
@@ -399,7 +412,7 @@ export class Coordinator implements Transactions {
       await begin();
     } catch (error) {
       if (this.#open === open) this.rollback();
-      throw notDone(error);
+      throw unknownToAborted(error);
     }
   }
 }

@@ -22,10 +22,10 @@ import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import { allEnded } from "../../engine/common/all-ended.ts";
-import type { BeginRequest, ClaimedStamp, Committed } from "./branch-messages.ts";
+import type { BeginRequest, ClaimedStamp, CommitResult } from "./branch-messages.ts";
 import type { BranchCalls, Branches } from "./branches.ts";
-import { notDone, voided } from "../links/own-shard.ts";
-import type { OwnShard } from "../links/own-shard.ts";
+import { unknownToAborted, abortedError } from "../links/own-shard.ts";
+import type { LocalShard } from "../links/own-shard.ts";
 import type { Placement } from "../../engine/layout/placement.ts";
 
 /** The minimum interval between keep-alive messages to the shards of an active transaction. */
@@ -34,11 +34,11 @@ const KEEP_ALIVE_MS = 250;
 export type BeginOptions = Omit<BeginRequest, "id" | "version">;
 
 /** Changes that go to their shards only when the transaction commits. */
-export interface Deferred {
-  committing(commit: () => Promise<Committed>): Promise<Committed>;
+export interface DeferredChanges {
+  committing(commit: () => Promise<CommitResult>): Promise<CommitResult>;
 }
 
-type Host = Pick<OwnShard, "links" | "clock"> & { readonly branches: Branches };
+type Host = Pick<LocalShard, "links" | "clock"> & { readonly branches: Branches };
 
 interface TransactionOptions extends Pick<CrossShardTransaction, "id" | "map" | "isLocked"> {
   /** The coordinator's id within this process. */
@@ -64,7 +64,7 @@ export class CrossShardTransaction {
   failure: unknown;
   /** The callbacks to run after a successful commit. */
   readonly hooks: (() => void)[] = [];
-  deferred: Deferred | undefined;
+  deferred: DeferredChanges | undefined;
   readonly #host: Host;
   readonly #service: LinkService<BranchCalls>;
   readonly #client: number;
@@ -110,7 +110,7 @@ export class CrossShardTransaction {
   }
 
   /** Validates and ends the branch on a shard that was only read. */
-  releaseReader(shard: number): Promise<Committed> {
+  releaseReader(shard: number): Promise<CommitResult> {
     this.used.delete(shard);
     const call = this.#service.call(shard, "commit", this.#client, { among: "readers" });
     return this.#endBranch(shard, call);
@@ -127,16 +127,16 @@ export class CrossShardTransaction {
   }
 
   /** Commits on the shards that were used, and rolls back the other branches. */
-  commit(token: Key | undefined): Promise<Committed> {
+  commit(token: Key | undefined): Promise<CommitResult> {
     const shards = [...this.used].sort((a, b) => b - a);
     const lost = shards.find((shard) => !this.isIntact(shard));
-    if (lost !== undefined) throw voided(`shard ${lost} was not running`);
+    if (lost !== undefined) throw abortedError(`shard ${lost} was not running`);
     for (const shard of this.links.keys()) if (!this.used.has(shard)) this.#rollBackBranch(shard);
     return this.#commitOn(shards, token);
   }
 
   /** `shards` must be in descending order. */
-  async #commitOn(shards: number[], token: Key | undefined): Promise<Committed> {
+  async #commitOn(shards: number[], token: Key | undefined): Promise<CommitResult> {
     const commit = (shard: number, among?: "writers" | "readers", stamp?: ClaimedStamp) => {
       const request = { token: shard === META_SHARD ? token : undefined, among, stamp };
       return this.#endBranch(shard, this.#service.call(shard, "commit", this.#client, request));
@@ -147,7 +147,7 @@ export class CrossShardTransaction {
     if (shards.length === 0) return commit(decider);
     if (!this.hasWrites) {
       const checks = [...shards, decider].map((shard) => commit(shard, "readers"));
-      await Promise.all(checks).catch((error: unknown) => Promise.reject(notDone(error)));
+      await Promise.all(checks).catch((error: unknown) => Promise.reject(unknownToAborted(error)));
       return { place: undefined, results: [] };
     }
     assert(
@@ -157,7 +157,7 @@ export class CrossShardTransaction {
     const finish = (isCommitted: boolean | undefined) => this.#finish(shards, isCommitted);
     const stamp = await this.#prepare(shards, decider).catch(async (error: unknown) => {
       await finish(false);
-      throw notDone(error);
+      throw unknownToAborted(error);
     });
     const committed = await commit(decider, "writers", stamp).catch(async (error: unknown) => {
       await finish(undefined);
@@ -171,12 +171,12 @@ export class CrossShardTransaction {
    * Ends a read-only transaction with a consistent snapshot. It only waits until the data that it
    * has read is durable.
    */
-  async #endReading(shards: readonly number[]): Promise<Committed> {
+  async #endReading(shards: readonly number[]): Promise<CommitResult> {
     const ends = shards.map((shard) => {
       const call = this.#service.call(shard, "commit", this.#client, { isAligned: true });
       return this.#endBranch(shard, call);
     });
-    await Promise.all(ends).catch((error: unknown) => Promise.reject(notDone(error)));
+    await Promise.all(ends).catch((error: unknown) => Promise.reject(unknownToAborted(error)));
     return { place: undefined, results: [] };
   }
 
@@ -215,8 +215,8 @@ export class CrossShardTransaction {
       if (!needsNoWait && !(await this.#holdsLocks(shard, prepared))) break;
     }
     await allEnded(prepares);
-    if (this.#isAbandoned) throw voided("its client has disconnected");
-    if (!this.isIntact(decider)) throw voided(`shard ${decider} was not running`);
+    if (this.#isAbandoned) throw abortedError("its client has disconnected");
+    if (!this.isIntact(decider)) throw abortedError(`shard ${decider} was not running`);
     assert(preparedCount === shards.length, "All shards must be prepared before the decision");
     return stamps.flatMap((each) => each ?? []).sort((a, b) => b.claim - a.claim)[0];
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { decisionKind, rowsOf } from "../../engine/layout/rows.ts";
 
-test("Decisions keeps a row until no shard has the transaction prepared", async (t) => {
+test("CommitDecisions keeps a row until no shard has the transaction prepared", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, , c] = all.keys();
   const rows = () => rowsOf(all.engine(0).shardParts.shard.tip, decisionKind).length;

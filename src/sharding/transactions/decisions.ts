@@ -9,7 +9,7 @@
 import { must } from "../../base/assert.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { OwnShard } from "../links/own-shard.ts";
+import type { LocalShard } from "../links/own-shard.ts";
 import { decisionKind, noBytes, rowsOf } from "../../engine/layout/rows.ts";
 
 const SWEEP_MS = 1_000;
@@ -21,19 +21,19 @@ interface Calls {
   prepared(): readonly string[];
 }
 
-export interface DecisionsHost {
+export interface CommitDecisionsHost {
   /** Rolls back the transaction's local branch, so that it can no longer commit. */
   abort(id: string): void;
   /** Returns the ids of the transactions that are prepared on this shard. */
   prepared(): readonly string[];
 }
 
-export class Decisions {
-  readonly #own: OwnShard;
+export class CommitDecisions {
+  readonly #own: LocalShard;
   readonly #service: LinkService<Calls>;
   #isSweeping = false;
 
-  constructor(own: OwnShard, host: DecisionsHost) {
+  constructor(own: LocalShard, host: CommitDecisionsHost) {
     this.#own = own;
     this.#service = own.links.offer<Calls>("decisions", {
       outcome: async (_from, id) => {

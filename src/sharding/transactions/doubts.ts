@@ -6,21 +6,21 @@
  */
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { TransactionFootprint } from "../../shard/turns.ts";
-import type { OwnShard } from "../links/own-shard.ts";
-import { conflicts } from "./held-rows.ts";
+import type { LocalShard } from "../links/own-shard.ts";
+import { footprintsConflict } from "./held-rows.ts";
 import type { LockRequest } from "./key-locks.ts";
-import { footprintOf } from "./lock-names.ts";
-import type { Prepared } from "./prepared.ts";
+import { lockFootprintOf } from "./lock-names.ts";
+import type { PreparedTransactions } from "./prepared.ts";
 
 /** Records which rows are prepared. It must be created before the snapshot is taken. */
-export class Doubts {
-  readonly #prepared: Prepared;
+export class InDoubtReads {
+  readonly #prepared: PreparedTransactions;
   readonly #locks: readonly LockRequest[];
   readonly #held: readonly TransactionFootprint[];
   readonly #preparedCount: number;
   readonly #index: number;
 
-  constructor({ shard, held }: Pick<OwnShard, "shard" | "held">, prepared: Prepared) {
+  constructor({ shard, held }: Pick<LocalShard, "shard" | "held">, prepared: PreparedTransactions) {
     this.#held = held.footprints;
     this.#prepared = prepared;
     this.#locks = prepared.writeLocks;
@@ -34,9 +34,9 @@ export class Doubts {
     // than the recorded locks.
     const hasMovedOn = transaction.readVersion > this.#index;
     if (hasMovedOn && this.#prepared.count > this.#preparedCount) return true;
-    if (this.#held.some((each) => conflicts(each, rows))) return true;
+    if (this.#held.some((each) => footprintsConflict(each, rows))) return true;
     if (this.#locks.length === 0) return false;
-    const { names } = footprintOf(transaction);
+    const { names } = lockFootprintOf(transaction);
     if (names === undefined) return true;
     const read = new Set(names);
     return this.#locks.some((lock) => lock.names?.some((name) => read.has(name)) ?? read.size > 0);

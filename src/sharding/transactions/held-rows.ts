@@ -18,13 +18,13 @@ import { RowFootprint } from "./row-footprint.ts";
 /** The timeout of a claim. It equals the time that a call waits for a shard that is down. */
 const WAIT_MS_MAX = 10_000;
 
-export interface Hold {
+export interface RowHold {
   readonly footprint: TransactionFootprint;
   /** Releases the rows. Calling it again has no effect. */
   readonly release: () => void;
 }
 
-export interface Claim extends Hold {
+export interface RowClaim extends RowHold {
   /**
    * Resolves when the claim is granted, and is undefined if that was immediate. On timeout the
    * claim is released, and this rejects with UNAVAILABLE.
@@ -40,7 +40,7 @@ interface Waiter {
 
 export class HeldRows {
   readonly #clock: Clock;
-  readonly #holds = new Set<Hold>();
+  readonly #holds = new Set<RowHold>();
   /** The waiting and granted claims, oldest first. */
   readonly #claims = new Set<Waiter>();
   #isUnchecked = false;
@@ -63,7 +63,7 @@ export class HeldRows {
   isClaimed(own: TransactionFootprint): boolean {
     for (const { footprint, end } of this.#claims) {
       const isOther = end === undefined && footprint !== own && footprint !== exclusiveFootprint;
-      if (isOther && conflicts(footprint, own)) return true;
+      if (isOther && footprintsConflict(footprint, own)) return true;
     }
     return false;
   }
@@ -73,7 +73,7 @@ export class HeldRows {
   }
 
   /** Holds the rows of a transaction that has just been prepared. */
-  hold(footprint: TransactionFootprint): Hold {
+  hold(footprint: TransactionFootprint): RowHold {
     const hold = { footprint, release: () => void (this.#holds.delete(hold) && this.#grant()) };
     this.#holds.add(hold);
     return hold;
@@ -94,19 +94,19 @@ export class HeldRows {
 
   isFree(footprint: TransactionFootprint): boolean {
     if (this.#isUnchecked) return true;
-    for (const hold of this.#holds) if (conflicts(hold.footprint, footprint)) return false;
+    for (const hold of this.#holds) if (footprintsConflict(hold.footprint, footprint)) return false;
     return true;
   }
 
   /** Queues a claim on the rows. While it is granted, no conflicting transaction can prepare. */
-  claim(footprint: TransactionFootprint): Claim {
+  claim(footprint: TransactionFootprint): RowClaim {
     const waiter: Waiter = { footprint, end: undefined };
     const release = (): void => {
       waiter.end?.(undecided());
       if (this.#claims.delete(waiter)) this.#grant();
     };
     this.#claims.add(waiter);
-    if (this.#hasTurn(waiter)) return { footprint, release, granted: undefined };
+    if (this.#canGrant(waiter)) return { footprint, release, granted: undefined };
     const granted = new Promise<void>((resolve, reject) => {
       const timer = this.#clock.after(WAIT_MS_MAX, release);
       waiter.end = (error) => {
@@ -125,7 +125,7 @@ export class HeldRows {
    * immediately.
    */
   whenFree<T>(footprint: TransactionFootprint, run: () => T): T | Promise<Awaited<T>> {
-    return this.isFree(footprint) ? run() : this.#inTurn(footprint, run);
+    return this.isFree(footprint) ? run() : this.#withClaim(footprint, run);
   }
 
   /** Throws RowsLockedError if the operation writes rows that are held. */
@@ -138,7 +138,8 @@ export class HeldRows {
 
   /** Throws RowsLockedError unless the rows are free. It is for operations, which cannot wait. */
   require(footprint: TransactionFootprint): void {
-    if (!this.isFree(footprint)) throw new RowsLockedError((run) => this.#inTurn(footprint, run));
+    if (!this.isFree(footprint))
+      throw new RowsLockedError((run) => this.#withClaim(footprint, run));
   }
 
   /** Rejects all waiting claims, so that background work cannot keep the database from closing. */
@@ -148,7 +149,7 @@ export class HeldRows {
     this.#claims.clear();
   }
 
-  async #inTurn<T>(footprint: TransactionFootprint, run: () => T): Promise<Awaited<T>> {
+  async #withClaim<T>(footprint: TransactionFootprint, run: () => T): Promise<Awaited<T>> {
     const { granted, release } = this.claim(footprint);
     await granted;
     // Release in a later tick, because a caller may use this only to wait, and retry its write
@@ -157,20 +158,20 @@ export class HeldRows {
     return await run();
   }
 
-  #hasTurn(waiter: Waiter): boolean {
+  #canGrant(waiter: Waiter): boolean {
     for (const earlier of this.#claims) {
       if (earlier === waiter) break;
-      if (conflicts(earlier.footprint, waiter.footprint)) return false;
+      if (footprintsConflict(earlier.footprint, waiter.footprint)) return false;
     }
     return this.isFree(waiter.footprint);
   }
 
   #grant(): void {
-    for (const waiter of this.#claims) if (waiter.end && this.#hasTurn(waiter)) waiter.end();
+    for (const waiter of this.#claims) if (waiter.end && this.#canGrant(waiter)) waiter.end();
   }
 }
 
-export function conflicts(a: TransactionFootprint, b: TransactionFootprint): boolean {
+export function footprintsConflict(a: TransactionFootprint, b: TransactionFootprint): boolean {
   return a.writes.overlaps(b.writes) || a.writes.overlaps(b.reads) || b.writes.overlaps(a.reads);
 }
 

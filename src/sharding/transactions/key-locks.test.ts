@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { covers, KeyLocks } from "./key-locks.ts";
+import { lockCovers, KeyLocks } from "./key-locks.ts";
 
 const write = (...names: string[]) => ({ names, isWrite: true });
 const read = (...names: string[]) => ({ names, isWrite: false });
@@ -45,10 +45,10 @@ test("releasing a waiting lock does not let later locks overtake earlier ones", 
   assert.ok(locks.as(third, () => locks.isFree(write("a"))));
 });
 
-test("covers() requires every name, and a write lock for writes", () => {
-  assert.ok(covers(write("a", "b"), read("a")) && covers(everything, everything));
-  assert.ok(!covers(read("a"), write("a")) && !covers(write("a"), write("b")));
-  assert.ok(!covers(write("a"), everything));
+test("lockCovers() requires every name, and a write lock for writes", () => {
+  assert.ok(lockCovers(write("a", "b"), read("a")) && lockCovers(everything, everything));
+  assert.ok(!lockCovers(read("a"), write("a")) && !lockCovers(write("a"), write("b")));
+  assert.ok(!lockCovers(write("a"), everything));
 });
 
 test("whenReleased() waits for earlier locks, and later locks do not wait for it", async () => {

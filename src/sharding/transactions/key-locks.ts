@@ -201,7 +201,7 @@ function conflict(entry: LockRequest, request: LockRequest): boolean {
 }
 
 /** Returns whether `lock` includes all the requested names, in a sufficient mode. */
-export function covers(lock: LockRequest, { names, isWrite }: LockRequest): boolean {
+export function lockCovers(lock: LockRequest, { names, isWrite }: LockRequest): boolean {
   if (names?.length === 0) return true;
   if (isWrite && !lock.isWrite) return false;
   if (lock.names === undefined || names === undefined) return lock.names === undefined;

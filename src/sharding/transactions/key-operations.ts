@@ -12,18 +12,18 @@ import { getTexts, setString } from "../../models/keys/strings.ts";
 import { keysScope } from "../../engine/keys/keys-scope.ts";
 import { zmapScope } from "../../engine/keys/zmap-scope.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import { processGone, voided } from "../links/own-shard.ts";
+import { reasonProcessDown, abortedError } from "../links/own-shard.ts";
 import { readRows, writeRows } from "./key-rows.ts";
-import type { RowAnswer, RowRequest, RowWrite } from "./key-rows.ts";
+import type { RowReply, RowRequest, RowWrite } from "./key-rows.ts";
 
-export interface SliceRequest {
+export interface KeySliceRequest {
   readonly prefix: Key;
   /** The key at which the scan starts, in the shortened form that rows use. */
   readonly from: Key;
   readonly limit: number;
 }
 
-export interface ListedSlice {
+export interface KeyListSlice {
   readonly keys: readonly ListedKey[];
   /** The position at which the scan continues, or undefined at the end. */
   readonly next: Key | undefined;
@@ -57,7 +57,7 @@ export const keyOperations = {
     const keys = session.keys();
     return session.write((tx) => names.filter((key) => deleteKey(tx, keys, key)).length);
   },
-  readRows(session: Session, requests: readonly RowRequest[]): RowAnswer[] {
+  readRows(session: Session, requests: readonly RowRequest[]): RowReply[] {
     const transaction = transactionOf(session);
     // Writes may depend on these rows, even with SNAPSHOTREAD.
     return transaction.checked(() => readRows(transaction, requests));
@@ -65,7 +65,7 @@ export const keyOperations = {
   writeRows(session: Session, writes: readonly RowWrite[]): void {
     writeRows(transactionOf(session), writes, session.keys().watcher);
   },
-  slice(session: Session, { prefix, from, limit }: SliceRequest): ListedSlice {
+  slice(session: Session, { prefix, from, limit }: KeySliceRequest): KeyListSlice {
     const keys: ListedKey[] = [];
     const { space, now } = session.keys();
     const take = (key: ListedKey) => (keys.length < limit && keys.push(key) > 0 ? "taken" : "stop");
@@ -85,11 +85,13 @@ export const keyOperations = {
 } as const;
 
 function transactionOf({ transaction }: Session) {
-  if (transaction === undefined) throw voided(processGone);
+  if (transaction === undefined) throw abortedError(reasonProcessDown);
   return transaction;
 }
 
 export type KeyOperation = keyof typeof keyOperations;
-export type ArgumentsOf<Name extends KeyOperation> =
+export type KeyOperationArguments<Name extends KeyOperation> =
   Parameters<(typeof keyOperations)[Name]> extends [Session, ...infer Rest] ? Rest : never;
-export type ResultOf<Name extends KeyOperation> = ReturnType<(typeof keyOperations)[Name]>;
+export type KeyOperationResult<Name extends KeyOperation> = ReturnType<
+  (typeof keyOperations)[Name]
+>;

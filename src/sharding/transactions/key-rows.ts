@@ -15,7 +15,7 @@ import type { ReadView, Row } from "../../store/base-tree.ts";
  */
 export const READ_AHEAD_BYTES = 1024;
 /** The size limit of a reply. The caller repeats the requests that did not fit. */
-const ANSWER_BYTES_MAX = 16 * 1024 * 1024;
+const REPLY_BYTES_MAX = 16 * 1024 * 1024;
 
 export interface SpanRequest {
   readonly start: Key;
@@ -27,7 +27,7 @@ export interface SpanRequest {
 }
 
 /** All rows of a range, in ascending order. */
-export interface Span {
+export interface RowSpan {
   readonly start: Key;
   readonly end: Key;
   readonly rows: readonly Row[];
@@ -35,13 +35,13 @@ export interface Span {
 
 /** One row, or a range. */
 export type RowRequest = Key | SpanRequest;
-export type RowAnswer = readonly [value: Uint8Array | undefined, span?: Span];
+export type RowReply = readonly [value: Uint8Array | undefined, span?: RowSpan];
 
 /** A put if it has a value, a range deletion if it has an end key, and otherwise a delete. */
 export type RowWrite = readonly [row: Key, valueOrEnd?: Uint8Array | Key];
 
 /** Parses the key of a header row. `tail` is the user's key, shortened if it is long. */
-export function readName(name: Key): { readonly namespaceId: number; readonly tail: Key } {
+export function parseHeaderRowKey(name: Key): { readonly namespaceId: number; readonly tail: Key } {
   const at = headerKind.length;
   return { namespaceId: readKeyU32(name, at), tail: name.slice(at + 4) };
 }
@@ -49,25 +49,25 @@ export function readName(name: Key): { readonly namespaceId: number; readonly ta
 /**
  * Returns the prefix of a collection's element rows, given its header row. See elementsPrefix().
  */
-export function prefixOf(name: Key, header: Uint8Array): Key | undefined {
-  const { namespaceId, tail } = readName(name);
+export function elementsPrefixOfHeader(name: Key, header: Uint8Array): Key | undefined {
+  const { namespaceId, tail } = parseHeaderRowKey(name);
   return elementsPrefix(new Keyspace(namespaceId), headerKey(tail, header), header);
 }
 
-export function readRows(view: ReadView, requests: readonly RowRequest[]): RowAnswer[] {
-  const answers: RowAnswer[] = [];
+export function readRows(view: ReadView, requests: readonly RowRequest[]): RowReply[] {
+  const answers: RowReply[] = [];
   let bytes = 0;
   for (const request of requests) {
-    const answer: RowAnswer =
+    const answer: RowReply =
       typeof request === "string" ? readRow(view, request) : [undefined, readSpan(view, request)];
     answers.push(answer);
-    bytes += answerBytes(answer);
-    if (bytes > ANSWER_BYTES_MAX) break;
+    bytes += rowReplyBytes(answer);
+    if (bytes > REPLY_BYTES_MAX) break;
   }
   return answers;
 }
 
-export function answerBytes([value, span]: RowAnswer): number {
+export function rowReplyBytes([value, span]: RowReply): number {
   return (span?.rows ?? []).reduce((sum, row) => sum + rowBytes(row), value?.length ?? 0);
 }
 
@@ -75,18 +75,19 @@ export function rowBytes([row, value]: Row): number {
   return row.length + value.length;
 }
 
-function readRow(view: ReadView, row: Key): RowAnswer {
+function readRow(view: ReadView, row: Key): RowReply {
   const value = view.get(row);
-  const start = value && row.startsWith(headerKind) ? prefixOf(row, value) : undefined;
+  const start =
+    value && row.startsWith(headerKind) ? elementsPrefixOfHeader(row, value) : undefined;
   if (start === undefined) return [value];
   const range = { start, end: keyAfterPrefix(start) as Key, reverse: false };
   return [value, readSpan(view, { ...range, bytes: READ_AHEAD_BYTES, isOptional: true })];
 }
 
-function readSpan(view: ReadView, request: SpanRequest): Span {
+function readSpan(view: ReadView, request: SpanRequest): RowSpan {
   const { reverse, isOptional = false } = request;
   const span = { start: request.start, end: request.end, rows: [] as Row[] };
-  let left = Math.min(request.bytes, ANSWER_BYTES_MAX);
+  let left = Math.min(request.bytes, REPLY_BYTES_MAX);
   for (const [row, value] of view.range(span.start, span.end, { reverse })) {
     left -= row.length + value.length;
     if (left < 0 && (isOptional || span.rows.length > 0)) {
@@ -122,5 +123,5 @@ function countChange(tx: Transaction, name: Key, after: Uint8Array | undefined):
   const keys = Number(after !== undefined) - Number(before !== undefined);
   const timed = Number(expires(after)) - Number(expires(before));
   if (keys === 0 && timed === 0) return;
-  addToCount(tx, new Keyspace(readName(name).namespaceId), { keys, timed });
+  addToCount(tx, new Keyspace(parseHeaderRowKey(name).namespaceId), { keys, timed });
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { clientIn, createMaps, stamping } from "../../../test/support/sharded-maps.ts";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import type { TestContext } from "node:test";
-import { stripesOf } from "./lock-names.ts";
+import { lockStripesOf } from "./lock-names.ts";
 
 /**
  * Shard 2 has prepared commands on its map. Shard 1, the commit-point shard, is paused before it
@@ -24,9 +24,9 @@ async function inDoubt(t: TestContext, ...commands: (string | string[])[]) {
   return { all, commit, waits };
 }
 
-test("stripesOf() spreads keys that are alike", () => {
+test("lockStripesOf() spreads keys that are alike", () => {
   const keys = Array.from({ length: 64 }, (_, n) => `user:${n}`);
-  assert.ok(new Set(stripesOf(1, keys)).size > 32);
+  assert.ok(new Set(lockStripesOf(1, keys)).size > 32);
 });
 
 test("a prepared entry keeps ranges waiting, but not other entries", async (t) => {

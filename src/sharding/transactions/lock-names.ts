@@ -20,9 +20,9 @@ const HASHED_BYTES_MAX = 256;
 const KEY_AT = new ZSpace(0).start.length;
 
 /** The keys of the ordered map entries that an operation uses, or "all". */
-export type Entries = readonly Key[] | "all";
+export type MapEntryKeys = readonly Key[] | "all";
 
-export function stripesOf(namespaceId: number, entries: Entries | undefined): Key[] {
+export function lockStripesOf(namespaceId: number, entries: MapEntryKeys | undefined): Key[] {
   if (entries === undefined) return [];
   const { start } = new ZSpace(namespaceId);
   const all = entries === "all" ? Array(2 ** STRIPE_BITS).keys() : entries.map(stripeOf);
@@ -57,9 +57,9 @@ export class LockNames extends KeyNames {
     else this.addEntries(id, "all");
   }
 
-  addEntries(namespaceId: number, entries: Entries): void {
+  addEntries(namespaceId: number, entries: MapEntryKeys): void {
     this.hasEntries = true;
-    for (const name of stripesOf(namespaceId, entries)) this.names?.add(name);
+    for (const name of lockStripesOf(namespaceId, entries)) this.names?.add(name);
   }
 }
 
@@ -69,13 +69,13 @@ export class LockNames extends KeyNames {
  */
 export const stampClaims = { none: 0, writesMap: 1, stampsMap: 2 } as const;
 
-export interface Footprint {
+export interface LockFootprint {
   readonly names: readonly Key[] | undefined;
   readonly isWrite: boolean;
   readonly stampClaim: number;
 }
 
-export function footprintOf(transaction: InteractiveTransaction): Footprint {
+export function lockFootprintOf(transaction: InteractiveTransaction): LockFootprint {
   const read = new LockNames();
   const written = new LockNames();
   transaction.showRows(read.reads, written);

@@ -3,19 +3,24 @@ import { test } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import { setString } from "../../models/keys/strings.ts";
-import { applyPrepared, encodePrepared, preparedHead, Trials } from "./prepared-writes.ts";
+import {
+  applyPrepared,
+  encodePrepared,
+  readPreparedHeader,
+  TrialRunner,
+} from "./prepared-writes.ts";
 
 test("applyPrepared() adds its differences to the current counts", async (t) => {
   const { engine } = await memoryEngine();
   t.after(() => engine.close());
   const { shard, keys: watcher } = engine.shardParts;
   const keys = engine.openSession().keys();
-  const trial = new Trials().run(shard.now, shard.tip, (tx) => {
+  const trial = new TrialRunner().run(shard.now, shard.tip, (tx) => {
     setString(tx, keys, { key: "late", value: Buffer.from("1") });
   });
   const lock = { names: [keys.space.header("late\xff")], isWrite: true };
   const row = encodePrepared({ decider: 3, lock }, trial, shard.tip);
-  assert.deepEqual(preparedHead(row), { decider: 3, lock, counts: [[0, 1, 0]] });
+  assert.deepEqual(readPreparedHeader(row), { decider: 3, lock, counts: [[0, 1, 0]] });
   await engine.keys.set("early", "1");
   assert.equal(await engine.keys.exists("late"), 0);
   await shard.execute((tx) => applyPrepared(tx, row, watcher));

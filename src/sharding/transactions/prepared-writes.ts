@@ -27,10 +27,10 @@ import type { RowFootprint, StoredFootprint } from "./row-footprint.ts";
 const LENGTH_BYTES = 4;
 
 type CountChange = readonly [namespaceId: number, keys: number, timed: number];
-type FiguresChange = readonly [bucketId: number, documents: number, bytes: number];
+type StatisticsChange = readonly [bucketId: number, documents: number, bytes: number];
 type Call = readonly [kind: string, argument: Uint8Array];
 
-export interface PreparedHead {
+export interface PreparedHeader {
   /** The commit-point shard. */
   readonly decider: number;
   readonly lock: LockRequest;
@@ -40,7 +40,7 @@ export interface PreparedHead {
    */
   readonly counts?: readonly CountChange[];
   readonly held?: StoredFootprint;
-  readonly figures?: readonly FiguresChange[];
+  readonly figures?: readonly StatisticsChange[];
   /**
    * The kind and argument size of each deferred call. The arguments are stored between the head and
    * the mutations.
@@ -60,7 +60,7 @@ class TrialOperation extends Operation {
 /**
  * The result of a trial run: an operation whose writes were recorded but not applied to the shard.
  */
-export interface Trial {
+export interface TrialRun {
   readonly operation: TrialOperation;
   readonly mutations: readonly Uint8Array[];
 }
@@ -69,7 +69,7 @@ export interface Trial {
  * Runs operations without applying their writes. Successive runs share arena memory, as a shard's
  * batches do.
  */
-export class Trials {
+export class TrialRunner {
   readonly #stamp: () => Uint8Array;
   #arena = new MutationArena();
 
@@ -77,7 +77,7 @@ export class Trials {
     this.#stamp = stamp;
   }
 
-  run(now: ShardTimeMs, view: ReadView, run: (tx: Operation) => void): Trial {
+  run(now: ShardTimeMs, view: ReadView, run: (tx: Operation) => void): TrialRun {
     const arena = this.#arena;
     const operation = new TrialOperation(view, Number.POSITIVE_INFINITY, this.#stamp);
     operation.begin(arena, now);
@@ -95,9 +95,9 @@ function noStamp(): never {
   throw new RangeError("Keys have no stamps");
 }
 
-type About = Pick<PreparedHead, "decider" | "lock"> & { readonly footprint?: RowFootprint };
+type About = Pick<PreparedHeader, "decider" | "lock"> & { readonly footprint?: RowFootprint };
 
-export function encodePrepared(about: About, trial: Trial, tip: ReadView): Buffer {
+export function encodePrepared(about: About, trial: TrialRun, tip: ReadView): Buffer {
   const {
     decider,
     lock: { names, isWrite },
@@ -106,7 +106,7 @@ export function encodePrepared(about: About, trial: Trial, tip: ReadView): Buffe
   const { calls } = trial.operation;
   const held = about.footprint?.isEmpty === false ? about.footprint : undefined;
   const further = {
-    ...(held && { held, figures: figuresChanges(trial.operation, tip) }),
+    ...(held && { held, figures: statisticsChanges(trial.operation, tip) }),
     ...(calls.length > 0 && { calls: calls.map(([kind, { length }]) => [kind, length]) }),
   };
   const lock = { names, isWrite };
@@ -116,7 +116,7 @@ export function encodePrepared(about: About, trial: Trial, tip: ReadView): Buffe
   return Buffer.concat([length, head, ...calls.map(([, bytes]) => bytes), ...trial.mutations]);
 }
 
-function figuresChanges(operation: Operation, tip: ReadView): FiguresChange[] {
+function statisticsChanges(operation: Operation, tip: ReadView): StatisticsChange[] {
   const ids = new Set<number | undefined>();
   const put = (row: Key): void => void ids.add(bucketOfFigures(row));
   operation.peek({ put, delete: () => {}, deleteRange: () => {} });
@@ -141,8 +141,8 @@ function countChanges(operation: Operation, tip: ReadView): CountChange[] {
   });
 }
 
-export function preparedHead(row: Uint8Array): PreparedHead {
-  return readJson<PreparedHead>(row.subarray(LENGTH_BYTES, headEnd(row)));
+export function readPreparedHeader(row: Uint8Array): PreparedHeader {
+  return readJson<PreparedHeader>(row.subarray(LENGTH_BYTES, headEnd(row)));
 }
 
 /** Applies the mutations. Returns the calls of Transaction.atFinish(), in their order. */
@@ -151,7 +151,7 @@ export function applyPrepared(
   row: Uint8Array,
   watcher: KeyWatcher,
 ): (readonly [kind: string, argument: Buffer])[] {
-  const { counts, figures = [], calls = [] } = preparedHead(row);
+  const { counts, figures = [], calls = [] } = readPreparedHeader(row);
   const mutationsAt = calls.reduce((at, [, bytes]) => at + bytes, headEnd(row));
   decodeMutations(row.subarray(mutationsAt), {
     put: (key, value) => {

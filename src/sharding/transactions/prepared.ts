@@ -13,23 +13,28 @@ import type { Timer } from "../../ports/clock.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { FinishHandlers } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { Decisions } from "./decisions.ts";
-import type { Hold } from "./held-rows.ts";
+import type { CommitDecisions } from "./decisions.ts";
+import type { RowHold } from "./held-rows.ts";
 import type { KeyLock } from "./key-locks.ts";
 import { withoutQuotas } from "../links/own-shard.ts";
-import type { OwnShard } from "../links/own-shard.ts";
-import { applyPrepared, encodePrepared, preparedHead, Trials } from "./prepared-writes.ts";
+import type { LocalShard } from "../links/own-shard.ts";
+import {
+  applyPrepared,
+  encodePrepared,
+  readPreparedHeader,
+  TrialRunner,
+} from "./prepared-writes.ts";
 import { RowFootprint } from "./row-footprint.ts";
 import { preparedKind, rowsOf } from "../../engine/layout/rows.ts";
 
-const PATIENCE_MS = 5_000;
+const OUTCOME_TIMEOUT_MS = 5_000;
 
-export interface Promised {
+export interface PreparedTransaction {
   readonly id: string;
   readonly decider: number;
   /** The process that will send the outcome. It is undefined after a restart. */
   readonly coordinator: number | undefined;
-  /** The granted key lock, which `Prepared` takes over and later releases. */
+  /** The granted key lock, which `PreparedTransactions` takes over and later releases. */
   readonly lock: KeyLock;
   /** The document rows to hold. They must be free. */
   readonly footprint: RowFootprint;
@@ -39,7 +44,7 @@ export interface Promised {
  * The callbacks with which the models complete a prepared transaction, in addition to its
  * mutations.
  */
-export interface PreparedModels {
+export interface PreparedCallbacks {
   readonly finishers: FinishHandlers;
   /**
    * Called when a recovered transaction that held rows commits, in place of the hooks that were
@@ -48,10 +53,10 @@ export interface PreparedModels {
   readonly onRecovered: () => void;
 }
 
-interface Entry extends Promised {
+interface Entry extends PreparedTransaction {
   /** The notifications to send on commit. A restart loses them, as it does for any write. */
   readonly hooks: readonly (() => void)[];
-  readonly hold: Hold | undefined;
+  readonly hold: RowHold | undefined;
   readonly timer: Timer;
   /** The version of the namespaces at the time the quotas counted the transaction. */
   readonly version: number;
@@ -61,21 +66,25 @@ interface Entry extends Promised {
   finishing: Promise<void> | undefined;
 }
 
-export class Prepared {
+export class PreparedTransactions {
   /** The number of transactions that this process has prepared or recovered. */
   count = 0;
   readonly finishers: FinishHandlers;
-  readonly #own: OwnShard;
-  readonly #decisions: Decisions;
+  readonly #own: LocalShard;
+  readonly #decisions: CommitDecisions;
   readonly #entries = new Map<string, Entry>();
-  readonly #trials = new Trials(() => this.#own.shard.stamps.next());
+  readonly #trials = new TrialRunner(() => this.#own.shard.stamps.next());
 
-  constructor(own: OwnShard, decisions: Decisions, { finishers, onRecovered }: PreparedModels) {
+  constructor(
+    own: LocalShard,
+    decisions: CommitDecisions,
+    { finishers, onRecovered }: PreparedCallbacks,
+  ) {
     this.finishers = { ...finishers };
     this.#own = own;
     this.#decisions = decisions;
     for (const [id, row] of rowsOf(own.shard.tip, preparedKind)) {
-      const { decider, lock, held } = preparedHead(row);
+      const { decider, lock, held } = readPreparedHeader(row);
       const locked = { lock: own.locks.take(lock), footprint: new RowFootprint(held) };
       this.#remember({ id, decider, coordinator: undefined, ...locked }, held ? [onRecovered] : []);
     }
@@ -103,7 +112,7 @@ export class Prepared {
    * Runs the commit operation as a trial and stores its writes. The transaction is prepared when
    * the result resolves. If this throws synchronously, the caller still owns the lock.
    */
-  add(promised: Promised, operation: (tx: Transaction) => void): Promise<void> {
+  add(promised: PreparedTransaction, operation: (tx: Transaction) => void): Promise<void> {
     const { shard } = this.#own;
     assert(!this.#entries.has(promised.id), "A transaction must be prepared only once");
     const trial = this.#trials.run(shard.now, shard.tip, operation);
@@ -195,8 +204,8 @@ export class Prepared {
     this.#forget(entry);
   }
 
-  #remember(promised: Promised, hooks: Entry["hooks"]): Entry {
-    const timer = this.#own.clock.after(PATIENCE_MS, () => this.resolve(promised.id));
+  #remember(promised: PreparedTransaction, hooks: Entry["hooks"]): Entry {
+    const timer = this.#own.clock.after(OUTCOME_TIMEOUT_MS, () => this.resolve(promised.id));
     const { version } = this.#own.namespaces;
     const state = { isAsking: false, isCommitted: undefined, finishing: undefined };
     const hold = promised.footprint.isEmpty ? undefined : this.#own.held.hold(promised.footprint);

@@ -1,27 +1,27 @@
 /** Connects the parts that one process needs for transactions over several shards. */
-import type { OwnShard } from "../links/own-shard.ts";
+import type { LocalShard } from "../links/own-shard.ts";
 import type { Branch, BranchHost } from "./branch.ts";
 import { Branches } from "./branches.ts";
 import { ConsistentSnapshots } from "./consistent-snapshots.ts";
 import type { CoordinatorHost } from "./coordinator.ts";
-import { Decisions } from "./decisions.ts";
-import { Prepared } from "./prepared.ts";
-import type { PreparedModels } from "./prepared.ts";
+import { CommitDecisions } from "./decisions.ts";
+import { PreparedTransactions } from "./prepared.ts";
+import type { PreparedCallbacks } from "./prepared.ts";
 
-interface Parts extends PreparedModels, Pick<BranchHost, "fetch" | "maps"> {
+interface Parts extends PreparedCallbacks, Pick<BranchHost, "fetch" | "maps"> {
   /** A random id of this run of the process, which makes its transaction ids unique. */
   readonly run: string;
   readonly hasSpreadDocuments: () => boolean;
 }
 
 export function transactionsHost(
-  own: OwnShard,
+  own: LocalShard,
   { run, hasSpreadDocuments, ...models }: Parts,
 ): CoordinatorHost & Pick<BranchHost, "prepared"> {
   const open = new Map<string, Branch>();
   const abort = (id: string): void => open.get(id)?.rollback();
-  const decisions = new Decisions(own, { abort, prepared: () => prepared.ids });
-  const prepared: Prepared = new Prepared(own, decisions, models);
+  const decisions = new CommitDecisions(own, { abort, prepared: () => prepared.ids });
+  const prepared: PreparedTransactions = new PreparedTransactions(own, decisions, models);
   let lastId = 0;
   let lastClient = 0;
   return {

@@ -6,8 +6,8 @@ import { adminRequest } from "../../../engine/auth/admin-request.ts";
 import { serverRequest } from "../../../engine/auth/figures-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import { hashedKey } from "../../../models/documents/placement.ts";
-import type { BucketChange } from "../../../sharding/documents/spread-documents.ts";
-import type { ShardChange, TopicChange } from "../../../sharding/shard-control.ts";
+import type { BucketMoveRequest } from "../../../sharding/documents/spread-documents.ts";
+import type { ShardChange, TopicMoveRequest } from "../../../sharding/shard-control.ts";
 import { PARTITIONS_MAX } from "../../../models/events/topics/topic.ts";
 import type { HttpBackend, RouteAnswer } from "../route.ts";
 import { json, ok, route, routeGroup } from "../route.ts";
@@ -187,7 +187,7 @@ export const shardRoutes = routeGroup("Operation", {
 
 async function change(
   { caller, shards }: HttpBackend,
-  wanted: () => ShardChange | TopicChange | BucketChange,
+  wanted: () => ShardChange | TopicMoveRequest | BucketMoveRequest,
 ): Promise<RouteAnswer> {
   if (caller?.account !== undefined) requireAccess(caller.account, adminRequest("failover"));
   if (shards === undefined) {

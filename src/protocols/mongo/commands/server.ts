@@ -6,7 +6,7 @@ import { BsonDate, documentOf, Double, isDocument } from "../../../bson/types.ts
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { within } from "../../../ports/sleep.ts";
-import { added } from "../../../sharding/documents/divided-reads.ts";
+import { sumStatistics } from "../../../sharding/documents/divided-reads.ts";
 import { onServer } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { describeRole, rolesOf } from "../login/roles.ts";
@@ -47,7 +47,7 @@ async function serverStatus({ client }: Call): Promise<BsonDocument> {
     );
   });
   const others = (await Promise.all(asked ?? [])).flatMap((status) => status ?? []);
-  const { operations, network, open } = others.reduce(added, server.status);
+  const { operations, network, open } = others.reduce(sumStatistics, server.status);
   const { setName } = server;
   const isLeading = server.leader === undefined;
   return documentOf({

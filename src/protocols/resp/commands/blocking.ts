@@ -4,7 +4,7 @@ import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { WaitRequest } from "../../../engine/keys/key-waiters.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
-import { isAnswerLost } from "../../../sharding/links/own-shard.ts";
+import { isOutcomeUnknown } from "../../../sharding/links/own-shard.ts";
 import { checkAccess } from "../access.ts";
 import { keysOf } from "../command-keys.ts";
 import type { RespClient } from "../command.ts";
@@ -116,7 +116,7 @@ export function startWait<T>(
       command.answer(result);
     })
     .catch((error: unknown) => {
-      if (isWrite && isAnswerLost(error)) client.connection.destroy();
+      if (isWrite && isOutcomeUnknown(error)) client.connection.destroy();
       throw error;
     });
 }

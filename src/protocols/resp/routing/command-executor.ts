@@ -3,8 +3,8 @@
  * or across shards. It owns the state that RESET or a disconnect discards, and stops commands that
  * were still waiting at that moment.
  */
-import { isAnswerLost } from "../../../sharding/links/own-shard.ts";
-import { outdatedMap, outdatedMapError } from "../../../sharding/placement/routes.ts";
+import { isOutcomeUnknown } from "../../../sharding/links/own-shard.ts";
+import { outdatedMapMessage, outdatedMapError } from "../../../sharding/placement/routes.ts";
 import type { CountedCommand, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -29,7 +29,7 @@ interface RoutingState {
   readonly watches: Watches;
 }
 
-const outdatedReply = Buffer.from(`-TRYAGAIN ${outdatedMap}\r\n`);
+const outdatedReply = Buffer.from(`-TRYAGAIN ${outdatedMapMessage}\r\n`);
 
 export class CommandExecutor {
   /** The routing state, or undefined before its first use and after reset(). */
@@ -138,7 +138,7 @@ export class CommandExecutor {
     try {
       return await done;
     } catch (error) {
-      if (!isAnswerLost(error)) throw error;
+      if (!isOutcomeUnknown(error)) throw error;
       if (!mayWrite || this.existingState?.parts.coordinator.isOpen === true)
         throw new ReplyError(processEnded);
       this.#client.connection.destroy();

@@ -3,8 +3,8 @@ import { globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { allEnded } from "../../../engine/common/all-ended.ts";
-import type { ListedSlice } from "../../../sharding/transactions/key-operations.ts";
-import { KeyPlan, sliceOver } from "../../../sharding/keys/several-keys.ts";
+import type { KeyListSlice } from "../../../sharding/transactions/key-operations.ts";
+import { LockPlan, sliceAcrossShards } from "../../../sharding/keys/several-keys.ts";
 import { keyTypes } from "../../../models/keys/header.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { isWanted, scanRequest } from "../commands/scan.ts";
@@ -77,7 +77,7 @@ export async function onKeyspace(
 ): Promise<void> {
   if (command.spec.name === "scan") return scan(parts, command.args, reply);
   const { coordinator, client } = parts;
-  const plan = new KeyPlan(coordinator).addAll();
+  const plan = new LockPlan(coordinator).addAll();
   plan.isWrite = isWrite(command);
   const replies = await plan.atomically(async () => {
     for (const shard of plan.shards) coordinator.use(shard, plan.isWrite);
@@ -142,7 +142,7 @@ async function scan(parts: Parts, args: readonly Buffer[], reply: ReplyWriter): 
   const found: Key[] = [];
   let from: Key | undefined = await shared.placeOf(cursor, of);
   for (let limit = options.count; limit > 0 && from !== undefined;) {
-    const { keys, next }: ListedSlice = await sliceOver(coordinator, namespace, {
+    const { keys, next }: KeyListSlice = await sliceAcrossShards(coordinator, namespace, {
       prefix,
       from,
       limit,

@@ -9,7 +9,7 @@ import type { ExpectedReplies, RespClient, SentCommand } from "../command.ts";
 import { CommandOrder } from "./command-order.ts";
 import type { BatchKind } from "./guest.ts";
 import type { RemoteGuest, Sending, Waiter } from "./remote-guest.ts";
-import { processGone } from "../../../sharding/links/own-shard.ts";
+import { reasonProcessDown } from "../../../sharding/links/own-shard.ts";
 
 /** The limits on the number and size of in-flight commands. Beyond them, the next command waits. */
 const COMMANDS_MAX = 1024;
@@ -255,5 +255,5 @@ class Run implements Waiter {
 /**
  * The error for a command that was lost with its shard's process, and certainly changed nothing.
  */
-export const processEnded = `TRYAGAIN Nothing was done, send it again: ${processGone}`;
+export const processEnded = `TRYAGAIN Nothing was done, send it again: ${reasonProcessDown}`;
 const lostReply = Buffer.from(`-${processEnded}\r\n`);

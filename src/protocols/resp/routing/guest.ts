@@ -10,7 +10,7 @@ import { must } from "../../../base/assert.ts";
 import { Fifo } from "../../../base/fifo.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Branch } from "../../../sharding/transactions/branch.ts";
-import type { Routes } from "../../../sharding/placement/routes.ts";
+import type { SlotRoutes } from "../../../sharding/placement/routes.ts";
 import type { WaitEnd } from "../../clients.ts";
 import { ConnectedClient } from "../client.ts";
 import { needsRoom } from "../command-writes.ts";
@@ -95,7 +95,7 @@ export interface GuestOutput {
 
 export interface GuestParts {
   readonly server: ListeningServer;
-  readonly routes: Routes;
+  readonly routes: SlotRoutes;
   readonly branch: Branch;
   readonly slab: ReplySlab;
   readonly output: GuestOutput;

@@ -6,7 +6,7 @@
 import { must } from "../../../base/assert.ts";
 import { keySlot } from "../../../base/crc16.ts";
 import type { LinkService } from "../../../cluster/links.ts";
-import type { NodeCopies } from "../../../sharding/copies/node-copies.ts";
+import type { NodeReplicas } from "../../../sharding/copies/node-copies.ts";
 import { ConnectedClient } from "../client.ts";
 import type {
   ClientConnection,
@@ -41,14 +41,14 @@ interface Calls {
 }
 
 export class CopyReads implements OldReads {
-  readonly #copies: NodeCopies;
+  readonly #copies: NodeReplicas;
   readonly #refresh: () => void;
   readonly #service: LinkService<Calls>;
 
   /**
    * Must be called before the replicas start. `refresh` updates this process's view of the keys.
    */
-  constructor(copies: NodeCopies, options: RespServerOptions, refresh: () => void) {
+  constructor(copies: NodeReplicas, options: RespServerOptions, refresh: () => void) {
     const { engine, table, clock } = options;
     this.#copies = copies;
     this.#refresh = refresh;

@@ -2,7 +2,7 @@
 import { keySlot } from "../../../base/crc16.ts";
 import type { Links } from "../../../cluster/links.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
-import type { FoundLocks } from "../../../sharding/keys/found-locks.ts";
+import type { DiscoveredLocks } from "../../../sharding/keys/found-locks.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { Shards } from "../../../sharding/shards.ts";
 import type { RespClient, SentCommand } from "../command.ts";
@@ -29,7 +29,7 @@ export class Parts implements Here {
   readonly forwarder: Forwarder;
   readonly coordinator: Coordinator;
   /** The locks that earlier attempts of the running EXEC found to be needed. */
-  found: FoundLocks | undefined;
+  found: DiscoveredLocks | undefined;
   /** Whether the running EXEC creates, moves or removes namespaces. */
   changesTree = false;
 

@@ -11,7 +11,7 @@
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import type { Entries } from "../../../sharding/transactions/lock-names.ts";
+import type { MapEntryKeys } from "../../../sharding/transactions/lock-names.ts";
 import { keysOf } from "../command-keys.ts";
 import type { CommandGroup, CommandSpec, SentCommand } from "../command.ts";
 import { mayWrite } from "../command-writes.ts";
@@ -97,7 +97,7 @@ export function keyNames(command: SentCommand): Key[] {
  * Returns the ordered map entries that a command uses. A versionstamped write uses all entries,
  * because its stamp must not overtake that of a prepared transaction.
  */
-export function entriesOf({ spec, args }: SentCommand): Entries {
+export function entriesOf({ spec, args }: SentCommand): MapEntryKeys {
   if (spec.keys === undefined || spec.name === "ZGETKEY") return "all";
   const isStamped = spec.name === "ZMUTATE" && isWord(args[2], "SET_VERSIONSTAMPED_VALUE");
   return isStamped ? "all" : [keyAt(args, 0)];

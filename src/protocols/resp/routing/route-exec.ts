@@ -4,8 +4,8 @@
  * a queue whose scripts or events turn out to need more shards.
  */
 import { isCronosError } from "../../../base/errors.ts";
-import { FoundLocks } from "../../../sharding/keys/found-locks.ts";
-import { namespacesChanged } from "../../../sharding/links/own-shard.ts";
+import { DiscoveredLocks } from "../../../sharding/keys/found-locks.ts";
+import { reasonNamespacesChanged } from "../../../sharding/links/own-shard.ts";
 import type { CountedCommand } from "../command.ts";
 import type { MultiQueue } from "../multi-queue.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -88,14 +88,14 @@ async function execInSteps(
   const before = executor.existingState;
   if (before === undefined) throw clientGone();
   const { parts, watches } = before;
-  const found = new FoundLocks();
+  const found = new DiscoveredLocks();
   const ownsTransaction = !parts.coordinator.isOpen;
   for (let attempt = first ?? new SpreadExec(parts, commands), tries = 1; ; tries++) {
     try {
       parts.found = found;
       return await attempt.run(reply, watches);
     } catch (error) {
-      const isOvertaken = isCronosError(error) && error.details["why"] === namespacesChanged;
+      const isOvertaken = isCronosError(error) && error.details["why"] === reasonNamespacesChanged;
       const restarts = isOvertaken
         ? tries < EXEC_TRIES_MAX
         : ownsTransaction && found.restartsAfter(error);

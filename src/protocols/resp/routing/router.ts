@@ -11,7 +11,7 @@
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { Transactions } from "../../../engine/sessions/session.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
-import type { SpreadWaits } from "../../../sharding/keys/spread-waits.ts";
+import type { CrossShardWaits } from "../../../sharding/keys/spread-waits.ts";
 import { isMapOutdated } from "../../../sharding/placement/routes.ts";
 import type {
   CommandRouter,
@@ -81,7 +81,7 @@ export class Router implements CommandRouter {
     return this.#host.shards;
   }
 
-  get waits(): SpreadWaits {
+  get waits(): CrossShardWaits {
     return this.#host.shards.waits;
   }
 

@@ -4,7 +4,7 @@ import { orUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
 import type { Branch } from "../../../sharding/transactions/branch.ts";
-import type { KeyNeed } from "../../../sharding/transactions/command-admission.ts";
+import type { KeyAccess } from "../../../sharding/transactions/command-admission.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
 import { runQueued } from "../multi-queue.ts";
@@ -108,7 +108,7 @@ function checkTopics(client: RespClient, commands: readonly SentCommand[]): void
     throw new OnOtherShard();
 }
 
-function needOf(commands: readonly SentCommand[], version: number): KeyNeed {
+function needOf(commands: readonly SentCommand[], version: number): KeyAccess {
   const onKeys = commands.filter((each) => placeOf(each) === "keys" || each.spec.name === "watch");
   const onAll = commands.filter((each) => placeOf(each) === "keyspace");
   const keys = onAll.length > 0 ? undefined : onKeys.flatMap(keyNames);

@@ -11,7 +11,7 @@ import type { Key } from "../../../base/key.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { RowsLockedError } from "../../../shard/spread.ts";
-import { locksNeeded } from "../../../sharding/links/own-shard.ts";
+import { reasonLocksNeeded } from "../../../sharding/links/own-shard.ts";
 import { branchOf } from "../../../sharding/transactions/branch.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
@@ -43,7 +43,7 @@ export class OnOtherShard extends TransactionError {
 export function needsOtherShards(error: unknown): boolean {
   if (error instanceof OnOtherShard || error instanceof RowsLockedError) return true;
   if (!isCronosError(error)) return false;
-  return error.details["isMoving"] === true || error.details["why"] === locksNeeded;
+  return error.details["isMoving"] === true || error.details["why"] === reasonLocksNeeded;
 }
 
 /**

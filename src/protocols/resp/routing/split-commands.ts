@@ -7,8 +7,8 @@
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { byOwner, countOver, KeyPlan } from "../../../sharding/keys/several-keys.ts";
-import { spreadWork } from "../../../sharding/keys/spread-work.ts";
+import { runPerShard, countAcrossShards, LockPlan } from "../../../sharding/keys/several-keys.ts";
+import { runAcrossShards } from "../../../sharding/keys/spread-work.ts";
 import type { SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -48,14 +48,14 @@ export async function runSplit(
   const split = splits[spec.name];
   const plan = () => planOf(parts, command);
   if (split !== undefined) return (await plan().atomically(() => split(parts, command)))(reply);
-  const bytes = await spreadWork(coordinator, { plan, found }, (work) => {
+  const bytes = await runAcrossShards(coordinator, { plan, found }, (work) => {
     return work.complete(keyNames(command), () => replyOf(client, handle) as Buffer);
   });
   return reply.raw(bytes);
 }
 
-export function planOf({ coordinator, client }: Parts, command: SentCommand): KeyPlan {
-  const plan = new KeyPlan(coordinator);
+export function planOf({ coordinator, client }: Parts, command: SentCommand): LockPlan {
+  const plan = new LockPlan(coordinator);
   plan.isWrite = isWrite(command);
   return plan.addKeys(client.session.namespace.id, keyNames(command), otherDatabases(command));
 }
@@ -64,7 +64,7 @@ async function mget({ coordinator, client }: Parts, command: SentCommand): Promi
   const namespace = client.session.namespaceName;
   const items = [...keyNames(command).entries()];
   const keyOf = ([, key]: readonly [number, Key]): Key => key;
-  const found = await byOwner(coordinator, { items, keyOf, isWrite: false }, (shard, own) => {
+  const found = await runPerShard(coordinator, { items, keyOf, isWrite: false }, (shard, own) => {
     const keys = own.map(keyOf);
     return coordinator.operate({ shard, namespace, keys, isWrite: false }, "get", keys);
   });
@@ -84,7 +84,7 @@ async function mset({ coordinator, client }: Parts, { args }: SentCommand): Prom
     return [keyFromBytes(args[2 * at] as Buffer), args[2 * at + 1] as Buffer] as const;
   });
   const keyOf = ([key]: readonly [Key, Buffer]): Key => key;
-  await byOwner(coordinator, { items, keyOf, isWrite: true }, (shard, pairs) => {
+  await runPerShard(coordinator, { items, keyOf, isWrite: true }, (shard, pairs) => {
     const use = { shard, namespace, keys: pairs.map(keyOf), isWrite: true };
     return coordinator.operate(use, "set", pairs);
   });
@@ -94,7 +94,7 @@ async function mset({ coordinator, client }: Parts, { args }: SentCommand): Prom
 function counting(name: "delete" | "count"): Split {
   return async ({ coordinator, client }, command) => {
     const keys = { namespace: client.session.namespaceName, keys: keyNames(command) };
-    const count = await countOver(coordinator, name, keys);
+    const count = await countAcrossShards(coordinator, name, keys);
     return (reply) => reply.integer(count);
   };
 }

@@ -1,7 +1,7 @@
 /** Runs a blocking command whose keys are on several shards, outside any transaction. */
 import { must } from "../../../base/assert.ts";
-import { spreadWork } from "../../../sharding/keys/spread-work.ts";
-import type { SpreadWork } from "../../../sharding/keys/spread-work.ts";
+import { runAcrossShards } from "../../../sharding/keys/spread-work.ts";
+import type { CrossShardWork } from "../../../sharding/keys/spread-work.ts";
 import type { WaitEnd } from "../../clients.ts";
 import type { SentCommand } from "../command.ts";
 import { deferWait, startWait } from "../commands/blocking.ts";
@@ -30,10 +30,10 @@ export async function runBlocking(
     return deferWait(() => void spec.handler(client, args, writer));
   };
   const plan = () => planOf(parts, command);
-  const run = (work: SpreadWork) => work.complete(keyNames(command), handle);
+  const run = (work: CrossShardWork) => work.complete(keyNames(command), handle);
   client.cancelWait = (why) => (ended.why = why);
   const deferred = await shards.routes
-    .pass(() => spreadWork(coordinator, { plan }, run))
+    .pass(() => runAcrossShards(coordinator, { plan }, run))
     .finally(() => (client.cancelWait = undefined));
   if (deferred !== undefined) {
     writer.take();

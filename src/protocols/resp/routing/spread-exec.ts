@@ -14,8 +14,12 @@ import { must } from "../../../base/assert.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { namespaceIn } from "../../../engine/keys/assumed-namespace.ts";
-import { notDone, notRun, voided } from "../../../sharding/links/own-shard.ts";
-import { KeyPlan } from "../../../sharding/keys/several-keys.ts";
+import {
+  unknownToAborted,
+  abortToNotRun,
+  abortedError,
+} from "../../../sharding/links/own-shard.ts";
+import { LockPlan } from "../../../sharding/keys/several-keys.ts";
 import { checkAccess } from "../access.ts";
 import type { CountedCommand } from "../command.ts";
 import { otherDatabases, selectedNamespace } from "../database-arguments.ts";
@@ -39,7 +43,7 @@ import { changesEvents, isDeferred, shardOfChange } from "./topic-places.ts";
 import type { Watches } from "./watches.ts";
 
 export class SpreadExec {
-  readonly plan: KeyPlan;
+  readonly plan: LockPlan;
   /** The namespace id of each command. The value is arbitrary if the namespace does not exist. */
   readonly namespaceIds: number[] = [];
   /** Whether all commands access only data, and none concerns the connection or the server. */
@@ -58,7 +62,7 @@ export class SpreadExec {
     const { client, coordinator } = parts;
     this.#parts = parts;
     this.#commands = commands;
-    this.plan = new KeyPlan(coordinator);
+    this.plan = new LockPlan(coordinator);
     this.#foreseen = coordinator.isOpen ? new Map() : foreseeNamespaces(parts, commands);
     this.#usesBuckets = this.needsSteps = commands.some((command) => parts.needsBuckets(command));
     if (this.#usesBuckets) this.plan.addBuckets();
@@ -151,7 +155,7 @@ export class SpreadExec {
       await Promise.allSettled(replies);
       if (!isOwn) coordinator.fail(error);
       coordinator.rollback();
-      throw notRun(notDone(error));
+      throw abortToNotRun(unknownToAborted(error));
     }
     const results = isOwn ? (await coordinator.end()).results : [];
     for (const [index, at] of atCommit.entries()) replies[at] = results[index];
@@ -243,7 +247,7 @@ export class SpreadExec {
     const { client, coordinator, forwarder } = this.#parts;
     const [current] = foreseen;
     await coordinator.assume(foreseen);
-    if (!coordinator.isOpen) throw voided("its client has disconnected");
+    if (!coordinator.isOpen) throw abortedError("its client has disconnected");
     client.session.enterNamespace(current.name);
     client.session.assumed = current;
     forwarder.context++;

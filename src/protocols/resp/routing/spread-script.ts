@@ -13,10 +13,14 @@ import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { ScriptHost } from "../../../engine/scripts/redis-library.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
-import { KeyPlan } from "../../../sharding/keys/several-keys.ts";
-import { spreadWork, valueOf } from "../../../sharding/keys/spread-work.ts";
-import type { Outcome, SpreadWork } from "../../../sharding/keys/spread-work.ts";
-import { locksNeeded, notDone, voided } from "../../../sharding/links/own-shard.ts";
+import { LockPlan } from "../../../sharding/keys/several-keys.ts";
+import { runAcrossShards, unwrapOutcome } from "../../../sharding/keys/spread-work.ts";
+import type { AttemptOutcome, CrossShardWork } from "../../../sharding/keys/spread-work.ts";
+import {
+  reasonLocksNeeded,
+  unknownToAborted,
+  abortedError,
+} from "../../../sharding/links/own-shard.ts";
 import type { CountedCommand, WholeScript } from "../command.ts";
 import { TransactionError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
@@ -46,15 +50,17 @@ const endOfRun = new Error("The script needs another process");
 export function spreadScript(parts: Parts, call: ScriptCall): Promise<Buffer> {
   const { coordinator, client, found } = parts;
   const seed = client.session.random.below(2 ** 31);
-  const plan = (): KeyPlan => {
-    const keys = new KeyPlan(coordinator);
+  const plan = (): LockPlan => {
+    const keys = new LockPlan(coordinator);
     keys.isWrite = !call.isReadOnly;
     if (call.keys.length === 0) keys.addShard(META_SHARD);
     return keys.addKeys(coordinator.idOf(client.session.namespaceName) ?? 0, call.keys);
   };
-  const run = (work: SpreadWork) => new SpreadScript(parts, work, call).complete(seed);
+  const run = (work: CrossShardWork) => new SpreadScript(parts, work, call).complete(seed);
   // The script may have run SELECT, so other shards need the client's context again.
-  return spreadWork(coordinator, { plan, found }, run).finally(() => parts.forwarder.context++);
+  return runAcrossShards(coordinator, { plan, found }, run).finally(
+    () => parts.forwarder.context++,
+  );
 }
 
 /** Lets another shard run the script, or coordinate it. */
@@ -69,7 +75,7 @@ export async function sendScript(parts: Parts, call: ScriptCall, { shard, args }
 
 class SpreadScript implements ScriptHost {
   readonly #parts: Parts;
-  readonly #work: SpreadWork;
+  readonly #work: CrossShardWork;
   readonly #call: ScriptCall;
   readonly #commands: ScriptCommands;
   readonly #replies: Buffer[] = [];
@@ -80,7 +86,7 @@ class SpreadScript implements ScriptHost {
   /** Whether commands were sent to shards, so that a failure must abort the whole transaction. */
   #hasSent = false;
 
-  constructor(parts: Parts, work: SpreadWork, call: ScriptCall) {
+  constructor(parts: Parts, work: CrossShardWork, call: ScriptCall) {
     this.#parts = parts;
     this.#work = work;
     this.#call = call;
@@ -106,7 +112,7 @@ class SpreadScript implements ScriptHost {
       const why = `it needed more than ${RUNS_MAX} round trips between shards`;
       throw new CronosError("TOO_LARGE", `Script was stopped and rolled back: ${why}`);
     } catch (error) {
-      if (this.#hasSent) coordinator.fail(notDone(error));
+      if (this.#hasSent) coordinator.fail(unknownToAborted(error));
       throw error;
     } finally {
       if (session.namespaceName !== namespaceName) session.enterNamespace(namespaceName);
@@ -159,7 +165,7 @@ class SpreadScript implements ScriptHost {
     return guessed(this.#attempt(command, version));
   }
 
-  #attempt(command: CountedCommand, version: RespVersion): Outcome<Buffer> {
+  #attempt(command: CountedCommand, version: RespVersion): AttemptOutcome<Buffer> {
     const { client } = this.#parts;
     const { spec, args } = command;
     if (placeOf(command) === "keys" && hasNamespace(client)) this.#work.expect(keyNames(command));
@@ -175,14 +181,14 @@ class SpreadScript implements ScriptHost {
   /**
    * Counts the pending command and saves its reply for replay. Throws errors that undo the script.
    */
-  #record(outcome: Outcome<Buffer>): Buffer {
+  #record(outcome: AttemptOutcome<Buffer>): Buffer {
     const { client } = this.#parts;
     const command = this.#next?.command;
     let bytes: Buffer;
     try {
-      const run = (): void => void valueOf(outcome);
+      const run = (): void => void unwrapOutcome(outcome);
       if (command) void replyOf(client, (reply) => runCommand(client, { ...command, run }, reply));
-      bytes = valueOf(outcome);
+      bytes = unwrapOutcome(outcome);
     } catch (error) {
       if (failsTransaction(error)) throw error;
       bytes = errorReply(error);
@@ -224,7 +230,7 @@ class SpreadScript implements ScriptHost {
     found.usesAllKeys ||= place === "keyspace";
     found.usesMeta ||= place === "meta";
     if (id !== undefined) found.maps.add(id);
-    if (isNew && coordinator.isLocked) throw voided(locksNeeded);
+    if (isNew && coordinator.isLocked) throw abortedError(reasonLocksNeeded);
     if (place === "keyspace") {
       await this.#work.flush();
       const reply = Promise.resolve(replyOf(client, (own) => onKeyspace(parts, command, own)));
@@ -267,6 +273,6 @@ function isSent(command: CountedCommand): boolean {
   return place === "keyspace" || place === "map" || place === "meta";
 }
 
-function guessed(outcome: Outcome<Buffer>): Value {
+function guessed(outcome: AttemptOutcome<Buffer>): Value {
   return "value" in outcome ? replyToLua(outcome.value) : false;
 }

@@ -5,7 +5,7 @@ import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { claimedOrigin } from "../../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Shards } from "../../../sharding/shards.ts";
-import { isElsewhere } from "../../../sharding/topics/shared-places.ts";
+import { isRemoteTopic } from "../../../sharding/topics/shared-places.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { isWord } from "../commands/arguments.ts";
@@ -104,7 +104,7 @@ export function isDeferred(parts: Parts, command: SentCommand): boolean {
   const id = coordinator.idOf(client.session.namespaceName);
   const name = String(command.args[0]);
   const topic = id === undefined ? undefined : topics.places.find(id, name);
-  if (ofTopics.has(command.spec.name)) return topic !== undefined && isElsewhere(topic);
+  if (ofTopics.has(command.spec.name)) return topic !== undefined && isRemoteTopic(topic);
   return true;
 }
 
@@ -124,7 +124,7 @@ export function fetchTopics(
     if (ofTopics.has(spec.name)) return id === undefined ? [] : places.find(id, String(args[0]));
     return args.map((each) => places.byId(claimedOrigin(String(each))?.topicId ?? 0));
   });
-  const away = topics.flatMap((topic) => (topic && isElsewhere(topic) ? topic : []));
+  const away = topics.flatMap((topic) => (topic && isRemoteTopic(topic) ? topic : []));
   // If a topic cannot be moved, the whole transaction fails later.
   return away[0] && Promise.allSettled(away.flatMap((topic) => placer.gather(topic) ?? []));
 }

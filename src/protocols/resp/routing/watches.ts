@@ -4,8 +4,8 @@
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { byOwner } from "../../../sharding/keys/several-keys.ts";
-import type { KeyPlan } from "../../../sharding/keys/several-keys.ts";
+import { runPerShard } from "../../../sharding/keys/several-keys.ts";
+import type { LockPlan } from "../../../sharding/keys/several-keys.ts";
 import type { SentCommand } from "../command.ts";
 import type { Parts } from "./parts.ts";
 import { firstError } from "./read-reply.ts";
@@ -47,7 +47,7 @@ export class Watches {
       keyOf: (key: Buffer) => keyFromBytes(key),
       isWrite: false,
     };
-    const replies = await byOwner(coordinator, items, async (shard, args) => {
+    const replies = await runPerShard(coordinator, items, async (shard, args) => {
       await parts.links.whenUp(shard);
       if (shard !== parts.links.own && !this.#guests.has(shard)) {
         this.#guests.set(shard, parts.forwarder.guestOn(shard));
@@ -58,7 +58,7 @@ export class Watches {
     return firstError(all) ?? (all[0] as Buffer);
   }
 
-  addTo(plan: KeyPlan): void {
+  addTo(plan: LockPlan): void {
     for (const [namespaceId, keys] of this.#keys) plan.addKeys(namespaceId, keys);
   }
 
