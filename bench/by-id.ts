@@ -9,7 +9,7 @@
 import assert from "node:assert/strict";
 import { parseArgs } from "node:util";
 import type { EventInput, EventsApi } from "../src/engine/events/events-api.ts";
-import { openWith } from "../src/engine/open/open.ts";
+import { openWithClock } from "../src/engine/open/open.ts";
 import { RealClock } from "../src/ports/real-clock.ts";
 import { withDirectory } from "./support/cronosdb.ts";
 import { formatFigure, median } from "./support/figures.ts";
@@ -58,7 +58,7 @@ const operations: Readonly<Record<string, Operation>> = {
 export function benchById(count: number, calls = 200): Promise<ByIdResult> {
   return withDirectory(async (directory) => {
     const eventAt = (n: number): EventInput => eventOf(n, count);
-    let db = await openWith(new RealClock(), directory, {});
+    let db = await openWithClock(new RealClock(), directory, {});
     try {
       for (let first = 0; first < count; first += batchSize) {
         const length = Math.min(batchSize, count - first);
@@ -66,7 +66,7 @@ export function benchById(count: number, calls = 200): Promise<ByIdResult> {
       }
       const young = await measure(db.events, { count, calls, round: 0 });
       await db.close();
-      db = await openWith(new RealClock(() => Date.now() + 8 * dayMs), directory, {});
+      db = await openWithClock(new RealClock(() => Date.now() + 8 * dayMs), directory, {});
       // Retention renews the id index entries of old pending events and drops the expired entries.
       await db.events.runRetention();
       const old = await measure(db.events, { count, calls, round: 1 });

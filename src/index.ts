@@ -2,13 +2,13 @@
  * The exports of the package: the embedded database, the remote client, and their types.
  */
 import type { ConnectOptions, RemoteDatabase } from "./client/connect.ts";
-import { checkOpen } from "./engine/open/open-arguments.ts";
+import { checkOpenArguments } from "./engine/open/open-arguments.ts";
 import type { Database, MemoryDatabase } from "./engine/library/database-api.ts";
-import { withUsersClock } from "./engine/library/database-clock.ts";
+import { withPublicClock } from "./engine/library/database-clock.ts";
 import { libraryDatabase } from "./jobs/with-jobs.ts";
 import { openEmbedded } from "./sharding/open-embedded.ts";
 import type { ListeningDatabase, ListenOptions } from "./engine/open/listen-options.ts";
-import type { InRealTime, OpenOptions, Simulated } from "./engine/open/open.ts";
+import type { RealClockOptions, OpenOptions, SimulatedClockOptions } from "./engine/open/open.ts";
 
 export { CronosError } from "./base/errors.ts";
 export type { ErrorCode, ErrorKind } from "./base/errors.ts";
@@ -229,23 +229,23 @@ export function open<Listen extends ListenOptions>(
 /** Opens an in-memory database and serves it to other processes. This requires `clock: "real"`. */
 export function open<Listen extends ListenOptions>(
   path: ":memory:",
-  options: InRealTime & { readonly listen: Listen },
+  options: RealClockOptions & { readonly listen: Listen },
 ): Promise<ListeningDatabase<Listen>>;
 /** Opens an in-memory database that uses the system clock. */
-export function open(path: ":memory:", options: InRealTime): Promise<Database>;
+export function open(path: ":memory:", options: RealClockOptions): Promise<Database>;
 /** Opens an in-memory database for tests. Its clock is simulated: see `db.clock.advance()`. */
 export function open(path: ":memory:", options?: OpenOptions): Promise<MemoryDatabase>;
 /** Opens the database in the directory `path` with a simulated clock. */
-export function open(path: string, options: Simulated): Promise<MemoryDatabase>;
+export function open(path: string, options: SimulatedClockOptions): Promise<MemoryDatabase>;
 /**
  * Opens the database in the directory `path`, which is created if it is missing. If a server has
  * split the database into several shards, they are merged first.
  */
 export function open(path: string, options?: OpenOptions): Promise<Database>;
 export async function open(path: string, options?: OpenOptions): Promise<Database> {
-  checkOpen(path, options);
+  checkOpenArguments(path, options);
   if (options?.listen === undefined) {
-    return libraryDatabase(withUsersClock(await openEmbedded(path, options)));
+    return libraryDatabase(withPublicClock(await openEmbedded(path, options)));
   }
   // The server is loaded on demand, because its code is larger than the database's.
   const { openListening } = await import("./server/open-listening.ts");

@@ -15,17 +15,17 @@
 import { readFileSync } from "node:fs";
 import { join, posix } from "node:path";
 import { importCycles } from "./import-cycles.ts";
-import { doorRules, layers, packagePlaces, rooms } from "./layer-rules.ts";
-import type { DoorRule, Layer, Rooms } from "./layer-rules.ts";
+import { restrictedApis, layers, packageRules, subfolderOrders } from "./layer-rules.ts";
+import type { RestrictedApi, Layer, SubfolderOrder } from "./layer-rules.ts";
 import { blankSource, importsOf, lineAt } from "./scan-source.ts";
-import type { ImportOf } from "./scan-source.ts";
-import { filesUnder, isProgram, projectRoot } from "./source-tree.ts";
+import type { SourceImport } from "./scan-source.ts";
+import { filesUnder, isMainModule, projectRoot } from "./source-tree.ts";
 
 /** A scanned source file. `code` has its comments and strings blanked. */
 interface CheckedFile {
   readonly path: string;
   readonly code: string;
-  readonly imports: readonly ImportOf[];
+  readonly imports: readonly SourceImport[];
   readonly isTest: boolean;
 }
 
@@ -35,7 +35,7 @@ export function checkLayers(sources: ReadonlyMap<string, string>): string[] {
   const faults = files.flatMap((file) => [
     ...inlineTypeFaults(file),
     ...layerFaults(file),
-    ...(file.isTest ? [] : insideFaults(file)),
+    ...(file.isTest ? [] : nonTestFaults(file)),
   ]);
   const edges = new Map(files.map((file) => [file.path, importedFiles(file)]));
   const cycles = importCycles(edges).map((cycle) => `${cycle.join(" -> ")}: import cycle`);
@@ -43,9 +43,9 @@ export function checkLayers(sources: ReadonlyMap<string, string>): string[] {
 }
 
 /** Runs the checks from which tests are exempt. */
-function insideFaults(file: CheckedFile): string[] {
-  const inRooms = rooms.flatMap((each) => roomFaults(file, each));
-  return [...inRooms, ...doorFaults(file), ...packageFaults(file)];
+function nonTestFaults(file: CheckedFile): string[] {
+  const inRooms = subfolderOrders.flatMap((each) => subfolderOrderFaults(file, each));
+  return [...inRooms, ...restrictedApiFaults(file), ...packageFaults(file)];
 }
 
 /** Returns the table of layers as Markdown, for ARCHITECTURE.md. */
@@ -70,7 +70,7 @@ function importedFiles(file: CheckedFile): string[] {
 }
 
 /** Resolves a relative import to a path. Returns undefined for a package import. */
-function targetOf(file: CheckedFile, { specifier }: ImportOf): string | undefined {
+function targetOf(file: CheckedFile, { specifier }: SourceImport): string | undefined {
   if (!specifier.startsWith(".")) return undefined;
   return posix.normalize(posix.join(posix.dirname(file.path), specifier));
 }
@@ -100,7 +100,7 @@ function layerFaults(file: CheckedFile): string[] {
   });
 }
 
-function roomFaults(file: CheckedFile, { folder, names }: Rooms): string[] {
+function subfolderOrderFaults(file: CheckedFile, { folder, names }: SubfolderOrder): string[] {
   if (!file.path.startsWith(folder)) return [];
   /**
    * Returns a path's position in the import order. Unlisted files directly in the folder come last.
@@ -119,18 +119,21 @@ function roomFaults(file: CheckedFile, { folder, names }: Rooms): string[] {
   });
 }
 
-function doorFaults(file: CheckedFile): string[] {
-  return doorRules
+function restrictedApiFaults(file: CheckedFile): string[] {
+  return restrictedApis
     .filter((rule) => file.path.startsWith(rule.within ?? "src/"))
     .filter((rule) => !rule.exceptions.some(({ path }) => file.path.startsWith(path)))
     .flatMap((rule) => {
-      return doorLines(file, rule).map(({ line, what }) => {
+      return restrictedApiUses(file, rule).map(({ line, what }) => {
         return `${file.path}:${line}: ${what} is ${rule.name}: use ${rule.insteadUse}`;
       });
     });
 }
 
-function doorLines(file: CheckedFile, rule: DoorRule): { line: number; what: string }[] {
+function restrictedApiUses(
+  file: CheckedFile,
+  rule: RestrictedApi,
+): { line: number; what: string }[] {
   const { code, module } = rule;
   const inCode = code === undefined ? [] : [...file.code.matchAll(new RegExp(code.source, "g"))];
   const inImports = file.imports.filter(({ specifier }) => module?.test(specifier) ?? false);
@@ -143,7 +146,7 @@ function doorLines(file: CheckedFile, rule: DoorRule): { line: number; what: str
 function packageFaults(file: CheckedFile): string[] {
   return file.imports.flatMap(({ specifier, line }) => {
     if (/^(?:\.|node:)/.test(specifier)) return [];
-    const place = packagePlaces.find(({ name }) => {
+    const place = packageRules.find(({ name }) => {
       return specifier === name || specifier.startsWith(name.endsWith("/") ? name : `${name}/`);
     });
     if (place === undefined) return [`${file.path}:${line}: ${specifier} has no place yet`];
@@ -165,4 +168,4 @@ function main(): void {
   process.exitCode = faults.length === 0 ? 0 : 1;
 }
 
-if (isProgram(import.meta.filename)) main();
+if (isMainModule(import.meta.filename)) main();

@@ -15,7 +15,7 @@ const codeBlock = /^```[\s\S]*?^```/gm;
  * Returns one message per broken reference. `texts` holds all of the project's text files by path.
  */
 export function checkReferences(texts: ReadonlyMap<string, string>): string[] {
-  const ends = new Set([...texts.keys()].flatMap(endsOf));
+  const ends = new Set([...texts.keys()].flatMap(pathSuffixes));
   return [...texts].flatMap(([path, text]) => {
     if (path.endsWith(".md")) return pageFaults(path, text, { texts, ends });
     if (!path.endsWith(".ts")) return [];
@@ -47,7 +47,7 @@ function namesIn(text: string, pattern: RegExp): string[] {
 }
 
 /** Returns the suffixes of a path, such as "a/b/c.ts", "b/c.ts" and "c.ts". */
-function endsOf(path: string): string[] {
+function pathSuffixes(path: string): string[] {
   const parts = path.split("/");
   return parts.map((_, at) => parts.slice(at).join("/"));
 }

@@ -11,7 +11,7 @@ import { join, posix } from "node:path";
 import { checkReferences } from "./check-references.ts";
 import { waitFaults } from "./check-waits.ts";
 import { blankSource } from "./scan-source.ts";
-import { isProgram, projectRoot } from "./source-tree.ts";
+import { isMainModule, projectRoot } from "./source-tree.ts";
 
 /** A file with more lines of code than this, excluding comments, needs a sibling test file. */
 const untestedLinesMax = 60;
@@ -224,4 +224,4 @@ function main(): void {
   process.exitCode = faults.length === 0 ? 0 : 1;
 }
 
-if (isProgram(import.meta.filename)) main();
+if (isMainModule(import.meta.filename)) main();

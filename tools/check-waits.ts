@@ -54,7 +54,7 @@ function timerImports(text: string, code: string): number[] {
 /** Returns whether the loop at `start` only polls for a condition. */
 function isPolling(code: string, start: number): boolean {
   const open = code.indexOf("(", start);
-  const close = closing(code, open);
+  const close = findClosingBracket(code, open);
   const head = code.slice(open + 1, close);
   const isFor = code.startsWith("for", start);
   if (isFor && (!head.includes(";") || counting.test(head))) return false;
@@ -72,12 +72,12 @@ function isPolling(code: string, start: number): boolean {
 
 /** Returns the block or single statement that begins at `at`. */
 function bodyAt(code: string, at: number): string {
-  if (code.startsWith(" {", at)) return code.slice(at + 2, closing(code, at + 1));
+  if (code.startsWith(" {", at)) return code.slice(at + 2, findClosingBracket(code, at + 1));
   return code.slice(at, code.indexOf(";", at));
 }
 
 /** Returns the position of the closing bracket that matches the bracket at `open`. */
-function closing(code: string, open: number): number {
+function findClosingBracket(code: string, open: number): number {
   let depth = 0;
   for (let at = open; at < code.length; at++) {
     if ("({[".includes(code.charAt(at))) depth++;

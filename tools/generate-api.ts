@@ -6,7 +6,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { publicDeclarations } from "./declarations.ts";
 import type { Declaration } from "./declarations.ts";
-import { isProgram, projectRoot } from "./source-tree.ts";
+import { isMainModule, projectRoot } from "./source-tree.ts";
 
 /** A declaration is on the first page whose pattern matches its file. */
 const pages = [
@@ -68,6 +68,6 @@ function section(declaration: Declaration, link: (name: string) => string): stri
   return parts.filter((part) => part !== "").join("\n\n");
 }
 
-if (isProgram(import.meta.filename)) {
+if (isMainModule(import.meta.filename)) {
   for (const [path, text] of apiPages()) writeFileSync(join(projectRoot, path), text);
 }

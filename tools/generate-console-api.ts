@@ -8,7 +8,7 @@ import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { openApiDocument } from "../src/protocols/http/openapi.ts";
 import { routes } from "../src/protocols/http/routes.ts";
-import { filesUnder, isProgram, projectRoot } from "./source-tree.ts";
+import { filesUnder, isMainModule, projectRoot } from "./source-tree.ts";
 
 interface Schema {
   readonly $ref?: string;
@@ -47,7 +47,7 @@ const plainTypes: Readonly<Record<string, string>> = {
 };
 
 /** Returns the content of each generated file, keyed by path. */
-export function consoleApi(): Map<string, string> {
+export function generateConsoleApi(): Map<string, string> {
   const { paths, components } = openApiDocument(routes) as Document;
   const own = filesUnder("console", "").filter((path) => !Object.values(files).includes(path));
   const sources = own.map((path) => readFileSync(join(projectRoot, path), "utf8")).join("");
@@ -62,7 +62,7 @@ export function consoleApi(): Map<string, string> {
     return `  ${operationId}: "${method.toUpperCase()} ${path}${suffix}",`;
   });
   const types = used.map((each) =>
-    wrapped(`  ${each.operationId}: ${operationType(each, named)};`),
+    wrapType(`  ${each.operationId}: ${operationType(each, named)};`),
   );
   const operations = [
     `/** The operations that the console calls. ${notice} */`,
@@ -77,7 +77,7 @@ export function consoleApi(): Map<string, string> {
     const schema = components.schemas[name] ?? {};
     const type = typeOf(schema, named).replaceAll(/\bS\./g, "");
     schemas.push(
-      wrapped(
+      wrapType(
         schema.properties ? `export interface ${name} ${type}` : `export type ${name} = ${type};`,
       ),
     );
@@ -138,7 +138,7 @@ function typeOf(schema: Schema, named: Set<string>): string {
 }
 
 /** Wraps a long type after its fields, and a long field between its union members. */
-function wrapped(text: string): string {
+function wrapType(text: string): string {
   const lines = [""];
   for (const part of text
     .split(/(?<=[;{]) /)
@@ -150,6 +150,6 @@ function wrapped(text: string): string {
   return lines.join("\n");
 }
 
-if (isProgram(import.meta.filename)) {
-  for (const [path, text] of consoleApi()) writeFileSync(join(projectRoot, path), text);
+if (isMainModule(import.meta.filename)) {
+  for (const [path, text] of generateConsoleApi()) writeFileSync(join(projectRoot, path), text);
 }

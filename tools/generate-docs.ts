@@ -16,7 +16,7 @@ import { declaration, environmentName, settingNames } from "../src/server/config
 import type { Setting } from "../src/server/config/setting.ts";
 import { alone } from "../src/protocols/http/route.ts";
 import { ServerMetrics } from "../src/server/metrics/server-metrics.ts";
-import { isProgram, projectRoot } from "./source-tree.ts";
+import { isMainModule, projectRoot } from "./source-tree.ts";
 
 /** The pages that contain generated tables. */
 export const generatedPages = [
@@ -34,7 +34,7 @@ const tables: Readonly<Record<string, Table>> = {
 };
 
 /** Returns the page with its tables regenerated. Throws for an unknown table name. */
-export async function withTables(page: string): Promise<string> {
+export async function withGeneratedTables(page: string): Promise<string> {
   let result = page;
   for (const [whole, start = "", name = ""] of page.matchAll(tablePattern)) {
     const table = tables[name];
@@ -75,9 +75,9 @@ function pathsTable(): string {
   return ["| | path | description |", "|---|---|---|", ...rows].join("\n");
 }
 
-if (isProgram(import.meta.filename)) {
+if (isMainModule(import.meta.filename)) {
   for (const page of generatedPages) {
     const path = join(projectRoot, page);
-    writeFileSync(path, await withTables(readFileSync(path, "utf8")));
+    writeFileSync(path, await withGeneratedTables(readFileSync(path, "utf8")));
   }
 }

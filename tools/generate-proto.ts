@@ -13,7 +13,7 @@ import { protoPath as healthProto } from "grpc-health-check";
 import protobuf from "protobufjs";
 import descriptor from "protobufjs/ext/descriptor/index.js";
 import type { IFileDescriptorSet } from "protobufjs/ext/descriptor/index.js";
-import { isProgram, projectRoot } from "./source-tree.ts";
+import { isMainModule, projectRoot } from "./source-tree.ts";
 import { messagesSource, seriesTypesSource } from "./message-types.ts";
 import { strictFileDescriptor } from "./strict-descriptor.ts";
 
@@ -81,7 +81,7 @@ function textLines(text: string, indent: string): string {
   return lines.map((line) => `${indent}'${line}'`).join(" +\n");
 }
 
-if (isProgram(import.meta.filename)) {
+if (isMainModule(import.meta.filename)) {
   for (const [path, source] of Object.entries(generatedSources())) {
     writeFileSync(join(projectRoot, path), source);
   }

@@ -11,11 +11,18 @@ export interface Layer {
   readonly holds: string;
 }
 
-const ground = ["base", "ports"] as const;
-const kept = [...ground, "log", "store", "shard"] as const;
+const baseLayers = ["base", "ports"] as const;
+const storageLayers = [...baseLayers, "log", "store", "shard"] as const;
 const documents = ["bson", "mql"] as const;
-const belowEngine = [...kept, ...documents, "lua", "models", "influxql", "cluster"] as const;
-const served = [...belowEngine, "engine", "sharding", "jobs"] as const;
+const belowEngine = [
+  ...storageLayers,
+  ...documents,
+  "lua",
+  "models",
+  "influxql",
+  "cluster",
+] as const;
+const belowProtocols = [...belowEngine, "engine", "sharding", "jobs"] as const;
 
 /** The layers, lowest first. A layer may import values and types only from earlier layers. */
 export const layers: readonly Layer[] = [
@@ -46,32 +53,32 @@ export const layers: readonly Layer[] = [
   },
   {
     name: "log",
-    mayImport: ground,
+    mayImport: baseLayers,
     holds: "what makes a record durable: segment files, memory, JetStream",
   },
   {
     name: "store",
-    mayImport: ground,
+    mayImport: baseLayers,
     holds: "the ordered tree: memtable over LMDB and run files, snapshots, flush",
   },
   {
     name: "shard",
-    mayImport: [...ground, "log", "store"],
+    mayImport: [...baseLayers, "log", "store"],
     holds: "one writer: execute, group commit, transactions, observers, recovery",
   },
   {
     name: "models",
-    mayImport: [...kept, ...documents],
+    mayImport: [...storageLayers, ...documents],
     holds: "rows and operations of each kind of data, as functions over a transaction",
   },
   {
     name: "influxql",
-    mayImport: [...kept, "models"],
+    mayImport: [...storageLayers, "models"],
     holds: "the query language of time series: parser, planner, executor",
   },
   {
     name: "cluster",
-    mayImport: kept,
+    mayImport: storageLayers,
     holds: "nodes that share a log; links between processes, and the map of slots",
   },
   {
@@ -86,27 +93,27 @@ export const layers: readonly Layer[] = [
   },
   {
     name: "jobs",
-    mayImport: [...ground, "models", "engine"],
+    mayImport: [...baseLayers, "models", "engine"],
     holds: "typed jobs, batches and workflows: a library on the database's public interface",
   },
   {
     name: "protocols",
-    mayImport: served,
+    mayImport: belowProtocols,
     holds: "decode, call the engine, encode: a folder for each protocol",
   },
   {
     name: "client",
-    mayImport: [...served, "protocols"],
+    mayImport: [...belowProtocols, "protocols"],
     holds: "the typed client of a server",
   },
   {
     name: "server",
-    mayImport: [...served, "protocols", "client"],
+    mayImport: [...belowProtocols, "protocols", "client"],
     holds: "config, listeners, metrics, health, start and stop",
   },
   {
     name: "cli",
-    mayImport: [...served, "protocols", "client", "server"],
+    mayImport: [...belowProtocols, "protocols", "client", "server"],
     holds: "the commands",
   },
   {
@@ -119,13 +126,13 @@ export const layers: readonly Layer[] = [
 /**
  * A folder whose subfolders are ordered like layers: each may import only from earlier subfolders.
  */
-export interface Rooms {
+export interface SubfolderOrder {
   readonly folder: string;
   /** The subfolders or files, lowest first. Unlisted files directly in the folder come last. */
   readonly names: readonly string[];
 }
 
-export const rooms: readonly Rooms[] = [
+export const subfolderOrders: readonly SubfolderOrder[] = [
   {
     folder: "src/models/events/",
     names: [
@@ -180,7 +187,7 @@ export const rooms: readonly Rooms[] = [
 ];
 
 /** A rule that restricts an API, such as timers or the file system, to certain folders. */
-export interface DoorRule {
+export interface RestrictedApi {
   readonly name: string;
   /**
    * A pattern that is matched against code without comments and strings. `module` is matched
@@ -205,7 +212,7 @@ function globalName(pattern: string): RegExp {
   return new RegExp(`(?<![\\w.#$])(?:${pattern})`);
 }
 
-export const doorRules: readonly DoorRule[] = [
+export const restrictedApis: readonly RestrictedApi[] = [
   {
     name: "the machine's time",
     code: globalName(String.raw`Date\.now\b|Date\s*\(\s*\)|performance\.\w+|process\.hrtime\b`),
@@ -284,12 +291,12 @@ export const doorRules: readonly DoorRule[] = [
 ];
 
 /** An npm package (or a scope, when it ends in "/") and the layers that may import it. */
-export interface PackagePlace {
+export interface PackageRule {
   readonly name: string;
   readonly layers: readonly string[];
 }
 
-export const packagePlaces: readonly PackagePlace[] = [
+export const packageRules: readonly PackageRule[] = [
   { name: "lmdb", layers: ["store"] },
   { name: "@nats-io/", layers: ["log", "cluster"] },
   { name: "@grpc/", layers: ["protocols", "client", "server"] },

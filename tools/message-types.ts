@@ -20,7 +20,7 @@ import type { DataValueMessage } from "./messages.ts";
 /**
  * Matches the time-series messages. No other message refers to them, so they get a separate file.
  */
-const ofSeries = /^(?:(?:Write|Query|Stream)Series|SeriesRow|StatementEnd)/;
+const seriesMessageNames = /^(?:(?:Write|Query|Stream)Series|SeriesRow|StatementEnd)/;
 
 /**
  * The messages of the most frequent RPCs. They need no types, because client and server read and
@@ -46,12 +46,12 @@ const scalars: Readonly<Record<string, string>> = {
 
 /** Returns the content of messages.ts. */
 export function messagesSource(scope: protobuf.ReflectionObject | null): string {
-  return [head, ...typeSources(scope, (name) => !ofSeries.test(name))].join("\n");
+  return [head, ...typeSources(scope, (name) => !seriesMessageNames.test(name))].join("\n");
 }
 
 /** Returns the content of series-types.ts. */
 export function seriesTypesSource(scope: protobuf.ReflectionObject | null): string {
-  return [seriesHead, ...typeSources(scope, (name) => ofSeries.test(name))].join("\n");
+  return [seriesHead, ...typeSources(scope, (name) => seriesMessageNames.test(name))].join("\n");
 }
 
 function typeSources(

@@ -11,36 +11,36 @@ import { rehearseUnit } from "../test/deploy/rehearse-unit.ts";
 import { Stage } from "../test/deploy/stage.ts";
 import { projectRoot } from "./source-tree.ts";
 
-const tell = (text: string): void => void process.stdout.write(`${text}\n`);
+const print = (text: string): void => void process.stdout.write(`${text}\n`);
 const stages = [new Stage(), new Stage(), new Stage()] as const;
 const [machine, ofCheckout, stage] = stages;
 try {
-  tell("install the package");
+  print("install the package");
   const options = { cwd: projectRoot, env: process.env };
   const pack = ["npm", "pack", "--ignore-scripts", "--pack-destination", machine.root];
   const file = machine.path((await machine.run(pack, options)).trim().split("\n").at(-1) ?? "");
   const prefix = machine.path("/usr/local");
   await machine.run(["npm", "install", "-g", "--prefix", prefix, file], options);
-  tell("the unit");
+  print("the unit");
   await rehearseUnit(machine);
   for (const [program, check] of Object.entries(ownChecks)) {
     const isThere = spawnSync(program, ["--version"]).status === 0;
-    tell(isThere ? program : `SKIPPED: ${program} is not installed`);
+    print(isThere ? program : `SKIPPED: ${program} is not installed`);
     if (isThere) await check(machine);
   }
 
-  tell("the image of the checkout, with one server");
+  print("the image of the checkout, with one server");
   const own = await buildImage(ofCheckout, { context: projectRoot, isQuick: false });
   await rehearseOne({ stage: ofCheckout, image: own });
 
-  tell("the image of the package, with a cluster");
+  print("the image of the package, with a cluster");
   const context = machine.path("/usr/local/lib/node_modules/cronosdb");
   const image = await buildImage(stage, { context, isQuick: false });
   const isOld = (await stage.run(["nats-server", "--version"])).includes("v2.9.");
-  if (isOld) tell("  without sync_interval, which this nats-server does not have");
+  if (isOld) print("  without sync_interval, which this nats-server does not have");
   const adapt = (text: string): string => (isOld ? text.replace(/sync_interval.*/, "") : text);
-  await rehearseCluster({ stage, image, adapt }, (step) => tell(`  ${step}`));
-  tell("all of it passed");
+  await rehearseCluster({ stage, image, adapt }, (step) => print(`  ${step}`));
+  print("all of it passed");
 } finally {
   await Promise.all(stages.map((each) => each.close()));
 }

@@ -6,7 +6,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { pathToFileURL } from "node:url";
-import { filesUnder, isProgram, projectRoot } from "./source-tree.ts";
+import { filesUnder, isMainModule, projectRoot } from "./source-tree.ts";
 
 /** Returns the benchmark names, excluding tests and support files (`_…`, bench/support/). */
 export function benchNames(files: readonly string[]): string[] {
@@ -45,4 +45,4 @@ async function main(name: string | undefined): Promise<void> {
   await import(pathToFileURL(program).href);
 }
 
-if (isProgram(import.meta.filename)) await main(process.argv[2]);
+if (isMainModule(import.meta.filename)) await main(process.argv[2]);

@@ -18,7 +18,7 @@
 import { chmodSync, mkdtempSync, rmSync } from "node:fs";
 import { availableParallelism, tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
-import { isProgram, projectRoot } from "./source-tree.ts";
+import { isMainModule, projectRoot } from "./source-tree.ts";
 import { headCommit, recentlyChanged } from "./testing/git-history.ts";
 import { groupFiles, selectFiles, suites, testFiles } from "./testing/plan.ts";
 import type { Suite } from "./testing/plan.ts";
@@ -178,4 +178,4 @@ async function main(args: readonly string[]): Promise<number> {
   }
 }
 
-if (isProgram(import.meta.filename)) process.exitCode = await main(process.argv.slice(2));
+if (isMainModule(import.meta.filename)) process.exitCode = await main(process.argv.slice(2));

@@ -7,7 +7,7 @@
  */
 
 /** One import, export-from or import() of a file. */
-export interface ImportOf {
+export interface SourceImport {
   readonly specifier: string;
   /** The 1-based line number. */
   readonly line: number;
@@ -36,8 +36,8 @@ export function blankSource(source: string): string {
 }
 
 /** Returns the file's imports in order. `code` is the result of blankSource(). */
-export function importsOf(source: string, code: string): ImportOf[] {
-  const found: ImportOf[] = [];
+export function importsOf(source: string, code: string): SourceImport[] {
+  const found: SourceImport[] = [];
   const statement = /(?:^|[\n;])\s*(?:import|export)\b(?:([^;"'()=]*?)\bfrom)?\s*(["'])/;
   const call = /\bimport\s*\(\s*(["'])/;
   const forms = new RegExp(`${statement.source}|${call.source}`, "g");

@@ -23,7 +23,7 @@ export function filesUnder(folder: string, suffix: string, root: string = projec
 }
 
 /** Returns whether the file is the process's entry point rather than an imported module. */
-export function isProgram(filename: string): boolean {
+export function isMainModule(filename: string): boolean {
   const program = process.argv[1];
   return program !== undefined && realpathSync(program) === realpathSync(filename);
 }

@@ -5,7 +5,7 @@ import { Command } from "commander";
 import { isCronosError } from "../base/errors.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import { dataError } from "./data-error.ts";
-import { furtherShards, shardDirectory } from "../engine/layout/directories.ts";
+import { listNonMetaShards, shardDirectory } from "../engine/layout/directories.ts";
 
 export function inspectCommand(): Command {
   return new Command("inspect")
@@ -20,15 +20,21 @@ export function inspectCommand(): Command {
 }
 
 async function inspect(dataDir: string, isJson: boolean): Promise<number> {
-  const [{ inspectData }, { formatReport, reportJson }, { RealDisk }, lmdb, verify, { nameRow }] =
-    await Promise.all([
-      import("./inspect/inspect-data.ts"),
-      import("./inspect/format-report.ts"),
-      import("../ports/real-disk.ts"),
-      import("../store/lmdb/lmdb-tree.ts"),
-      import("../store/lmdb/verify-lmdb-tree.ts"),
-      import("../engine/open/row-names.ts"),
-    ]);
+  const [
+    { inspectData },
+    { formatReport, reportJson },
+    { RealDisk },
+    lmdb,
+    verify,
+    { describeRowInView: nameRow },
+  ] = await Promise.all([
+    import("./inspect/inspect-data.ts"),
+    import("./inspect/format-report.ts"),
+    import("../ports/real-disk.ts"),
+    import("../store/lmdb/lmdb-tree.ts"),
+    import("../store/lmdb/verify-lmdb-tree.ts"),
+    import("../engine/open/row-names.ts"),
+  ]);
   const { verifyLmdbTree } = verify;
   const openRows = (directory: string) => lmdb.openLmdbTree(directory, { readOnly: true });
   try {
@@ -36,7 +42,7 @@ async function inspect(dataDir: string, isJson: boolean): Promise<number> {
     const parts = { disk: new RealDisk(), verifyStore, openRows };
     const report = await inspectData(dataDir, parts);
     process.stdout.write(`${isJson ? reportJson(report) : formatReport(report)}\n`);
-    for (const shard of await furtherShards(parts.disk, dataDir)) {
+    for (const shard of await listNonMetaShards(parts.disk, dataDir)) {
       const other = shardDirectory(dataDir, shard);
       process.stderr.write(`cronosdb: Shard ${shard} was not inspected: inspect ${other}, too\n`);
     }

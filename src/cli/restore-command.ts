@@ -47,11 +47,12 @@ async function restore(
     process.stderr.write("cronosdb: Argument <data-dir> is missing\n");
     return exitCodes.settings;
   }
-  const [{ checkFiles, restoreFiles }, { megabytes }, { shownTime }] = await Promise.all([
-    import("./backup/restore-file.ts"),
-    import("./backup/progress.ts"),
-    import("../engine/backup/restore-backup.ts"),
-  ]);
+  const [{ checkFiles, restoreFiles }, { megabytes }, { formatIsoTime: shownTime }] =
+    await Promise.all([
+      import("./backup/restore-file.ts"),
+      import("./backup/progress.ts"),
+      import("../engine/backup/restore-backup.ts"),
+    ]);
   const names = backups.join(", ");
   try {
     const done = to === undefined ? checkFiles(backups, at) : restoreFiles(backups, { to, at });

@@ -7,7 +7,7 @@ import { operations } from "../engine/operations/table.ts";
 import { orUndefined } from "../base/or-undefined.ts";
 import { findElement, readDocument, readField } from "../bson/read.ts";
 import { bsonTypes } from "../bson/types.ts";
-import type { Located } from "../engine/parts/shard-locations.ts";
+import type { LocateTarget } from "../engine/parts/shard-locations.ts";
 import { shardKeyOf, shardOfSlot } from "../models/documents/placement.ts";
 import type { Layout } from "../models/documents/placement.ts";
 import type { ShardKey } from "../mql/divided/shard-key.ts";
@@ -22,7 +22,7 @@ const filterName = Buffer.from("filter");
  * The data that a call accesses: a topic, bucket or ordered map, or the slot number of a key. The
  * target of a bucket call includes the call's arguments as BSON.
  */
-export type CallTarget = readonly [...Located, args?: Uint8Array | undefined] | number;
+export type CallTarget = readonly [...LocateTarget, args?: Uint8Array | undefined] | number;
 
 /** Returns the target of a DataService.Call request, or undefined if no single shard owns it. */
 export function targetOfCall(request: DataRequest): CallTarget | undefined {

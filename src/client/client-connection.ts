@@ -4,7 +4,7 @@
  */
 import { Client, Metadata } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
-import type { Located, ShardLocations } from "../engine/parts/shard-locations.ts";
+import type { LocateTarget, ShardLocations } from "../engine/parts/shard-locations.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
@@ -141,7 +141,7 @@ function lastFault({ channel, clock }: ClientConnection): Promise<string> {
 }
 
 function locatorOver(channel: ServerChannel, metadata: Metadata) {
-  return async (wanted: readonly Located[], signal: AbortSignal) => {
+  return async (wanted: readonly LocateTarget[], signal: AbortSignal) => {
     const { client } = channel;
     const method = methodOf("DataService", "Locate");
     const request = { arguments: wanted.map(encodeData) };

@@ -10,8 +10,8 @@ import { isDeepStrictEqual } from "node:util";
 import type { Client } from "@grpc/grpc-js";
 import { asBuffer } from "../base/as-buffer.ts";
 import { SlotMap } from "../cluster/slot-map.ts";
-import { LOCATED_MAX, NO_OWNER } from "../engine/parts/shard-locations.ts";
-import type { Located, ShardLocations } from "../engine/parts/shard-locations.ts";
+import { LOCATE_TARGETS_MAX, NO_OWNER } from "../engine/parts/shard-locations.ts";
+import type { LocateTarget, ShardLocations } from "../engine/parts/shard-locations.ts";
 import { backoffMs } from "../ports/backoff.ts";
 import { hashedKey } from "../models/documents/placement.ts";
 import type { Layout } from "../models/documents/placement.ts";
@@ -33,7 +33,7 @@ const SWITCH_MS_MAX = 1_000;
 export interface RoutesParts extends ConnectionParts {
   /** Returns the main connection, which carries all calls without a direct route. */
   readonly home: () => Client;
-  locate(wanted: readonly Located[], signal: AbortSignal): Promise<ShardLocations | undefined>;
+  locate(wanted: readonly LocateTarget[], signal: AbortSignal): Promise<ShardLocations | undefined>;
 }
 
 interface Table {
@@ -57,7 +57,7 @@ export class OwnerRoutes {
   readonly #parts: RoutesParts;
   readonly #connections: OwnerConnections;
   readonly #closing = new AbortController();
-  readonly #wanted = new Map<string, Located>();
+  readonly #wanted = new Map<string, LocateTarget>();
   #usesKeys = false;
   #table: Table | undefined;
   /** The number of calls since the last refresh. */
@@ -102,10 +102,10 @@ export class OwnerRoutes {
       this.#usesKeys = true;
       return this.#table?.slots.ownerOf(target);
     }
-    const located: Located = [target[0], target[1], target[2]];
+    const located: LocateTarget = [target[0], target[1], target[2]];
     const name = nameOf(located);
     const args = target[3];
-    if (this.#wanted.size < LOCATED_MAX) this.#wanted.set(name, located);
+    if (this.#wanted.size < LOCATE_TARGETS_MAX) this.#wanted.set(name, located);
     const layout = this.#table?.layouts.get(name);
     return (layout && args && shardOfCall(layout, asBuffer(args))) ?? this.#table?.owners.get(name);
   }
@@ -126,7 +126,7 @@ export class OwnerRoutes {
   async #refresh(): Promise<void> {
     const wanted = [...this.#wanted.values()];
     // Clear the full map, so that it refills with the names that are in use now.
-    if (wanted.length === LOCATED_MAX) this.#wanted.clear();
+    if (wanted.length === LOCATE_TARGETS_MAX) this.#wanted.clear();
     const located = await this.#parts.locate(wanted, this.#closing.signal);
     const { processes = [], owners = [], slots: ranges = [] } = located ?? {};
     const home = this.#parts.home();
@@ -170,7 +170,7 @@ export class OwnerRoutes {
   }
 }
 
-function nameOf([kind, namespace, name]: Located): string {
+function nameOf([kind, namespace, name]: LocateTarget): string {
   return `${kind} ${namespace} ${name}`;
 }
 

@@ -9,8 +9,11 @@ import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
 import { AwaitedCalls } from "../engine/library/awaited-calls.ts";
-import { isNotLeadingReply } from "../engine/library/run-transaction.ts";
-import type { Loan, TransactionConnection } from "../engine/library/run-transaction.ts";
+import { isNotLeaderReply } from "../engine/library/run-transaction.ts";
+import type {
+  TransactionAttempt,
+  TransactionConnection,
+} from "../engine/library/run-transaction.ts";
 
 /** The timeout of BEGIN, COMMIT and ROLLBACK, which may have to wait for other transactions. */
 const ANSWER_MS_MAX = 60_000;
@@ -124,7 +127,7 @@ export class RedisConnection<
     return isIoredis(this.client) ? this.client.status !== "ready" : !this.client.isReady;
   }
 
-  lend(): Loan<Client> {
+  lend(): TransactionAttempt<Client> {
     return lendClient(this.client);
   }
 
@@ -177,7 +180,7 @@ export class RedisConnection<
         : client.sendCommand([command, ...args]);
       return String(await call);
     } catch (error) {
-      if (!isReply(error) || isNotLeadingReply(error)) this.close();
+      if (!isReply(error) || isNotLeaderReply(error)) this.close();
       throw error;
     } finally {
       timer.cancel();
@@ -198,7 +201,7 @@ export class RedisConnection<
  * Wraps the client for one run of a transaction function. After end(), every call throws, because
  * it would run outside the transaction or in the next transaction.
  */
-export function lendClient<Client extends RedisClient>(client: Client): Loan<Client> {
+export function lendClient<Client extends RedisClient>(client: Client): TransactionAttempt<Client> {
   const operations = new AwaitedCalls();
   let isOver = false;
   const lent = new Proxy(client, {

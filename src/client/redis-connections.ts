@@ -12,7 +12,7 @@ import type { Clock } from "../ports/clock.ts";
 import { TransactionSlots } from "../engine/library/transaction-slots.ts";
 import { isInUse, RedisConnection } from "./redis-connection.ts";
 import type { RedisAddress, RedisClient } from "./redis-connection.ts";
-import type { Lane } from "../engine/library/run-transaction.ts";
+import type { ConnectionProvider } from "../engine/library/run-transaction.ts";
 
 /** The maximum number of concurrent transactions per client. Further transactions wait. */
 export const TRANSACTIONS_MAX = 16;
@@ -39,7 +39,7 @@ export class RedisConnections<Client extends RedisClient> {
    * `addresses` is empty, the client's own server is used.
    */
   use<Result>(
-    run: (lane: Lane<Client>) => Promise<Result>,
+    run: (lane: ConnectionProvider<Client>) => Promise<Result>,
     addresses: readonly RedisAddress[] = [],
   ): Promise<Result> {
     return this.places.use(async () => {

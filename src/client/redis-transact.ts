@@ -4,7 +4,7 @@
  */
 import { CronosError } from "../base/errors.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { checkRedisTransact } from "../engine/library/transact-arguments.ts";
+import { checkRedisTransactArguments } from "../engine/library/transact-arguments.ts";
 import type { RedisAddress, RedisClient } from "./redis-connection.ts";
 import { RedisConnections } from "./redis-connections.ts";
 import { runTransaction } from "../engine/library/run-transaction.ts";
@@ -52,7 +52,7 @@ async function transactOn<Client extends RedisClient, Result>(
   run: (tx: Client) => Promise<Result>,
   options: RedisTransactOptions,
 ): Promise<Result> {
-  checkRedisTransact(run, options);
+  checkRedisTransactArguments(run, options);
   const addresses = (options.addresses ?? []).map(redisAddress);
   const connections = connectionsFor(client);
   const call = (tx: Client): Promise<Result> => {

@@ -15,8 +15,12 @@ import {
   mapOperations,
   namespaceOperations,
 } from "../engine/operations/key-operations.ts";
-import { implement } from "../engine/operations/operation.ts";
-import type { Arguments, Operation, Run } from "../engine/operations/operation.ts";
+import { implementOperations } from "../engine/operations/operation.ts";
+import type {
+  OperationArguments,
+  Operation,
+  OperationRunner,
+} from "../engine/operations/operation.ts";
 import type { Clock } from "../ports/clock.ts";
 import { decodeData, encodeData } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
@@ -70,7 +74,10 @@ export function remoteNamespaces(calls: RemoteCalls): NamespacesApi {
 }
 
 /** Returns a function that runs the operation through DataService.Call. */
-export function remoteCall(name: string, { shapes, rest }: Operation): Run<RemotePlace> {
+export function remoteCall(
+  name: string,
+  { shapes, rest }: Operation,
+): OperationRunner<RemotePlace> {
   return async (place, args) => {
     // Callers such as Array.map() pass more arguments than the function takes.
     const sent = (rest === undefined ? args.slice(0, shapes.length) : args).map((each, at) => {
@@ -80,12 +87,16 @@ export function remoteCall(name: string, { shapes, rest }: Operation): Run<Remot
   };
 }
 
-async function call({ calls, namespace }: RemotePlace, operation: string, args: Arguments) {
+async function call(
+  { calls, namespace }: RemotePlace,
+  operation: string,
+  args: OperationArguments,
+) {
   const request = { operation, namespace, arguments: (args as DataValue[]).map(encodeData) };
   return decodeData(await calls.call<DataValueMessage>("DataService", "Call", request));
 }
 
-const remoteKeys = implement<KeysApi, RemotePlace>(keyOperations, (name, operation) => {
+const remoteKeys = implementOperations<KeysApi, RemotePlace>(keyOperations, (name, operation) => {
   if (name === "scan") return (place, [options = {}]) => scan(place, options as KeyScanOptions);
   const run = remoteCall(`keys.${name}`, operation);
   if (name !== "set") return withWaiting(name, run);
@@ -93,7 +104,7 @@ const remoteKeys = implement<KeysApi, RemotePlace>(keyOperations, (name, operati
   return async (place, args) => ({ old: undefined, ...((await run(place, args)) as object) });
 });
 
-const remoteZMap = implement<ZMapApi, RemotePlace>(mapOperations, (name, operation) => {
+const remoteZMap = implementOperations<ZMapApi, RemotePlace>(mapOperations, (name, operation) => {
   if (name !== "watch") return remoteCall(`zmap.${name}`, operation);
   return async ({ calls, namespace }, args) => {
     const [key, { signal } = {}] = args as Parameters<ZMapApi["watch"]>;
@@ -102,9 +113,12 @@ const remoteZMap = implement<ZMapApi, RemotePlace>(mapOperations, (name, operati
   };
 });
 
-const remoteTree = implement<NamespacesApi, RemotePlace>(namespaceOperations, (name, operation) => {
-  return remoteCall(`namespaces.${name}`, operation);
-});
+const remoteTree = implementOperations<NamespacesApi, RemotePlace>(
+  namespaceOperations,
+  (name, operation) => {
+    return remoteCall(`namespaces.${name}`, operation);
+  },
+);
 
 async function* scan(place: RemotePlace, options: KeyScanOptions): AsyncGenerator<Buffer> {
   const { type, ...rest } = options;

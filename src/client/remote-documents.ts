@@ -12,7 +12,7 @@ import type {
   DocumentSource,
   ReadingCall,
 } from "../engine/documents/library/document-source.ts";
-import { callWrites } from "../engine/operations/document-operations.ts";
+import { isWritingCall } from "../engine/operations/document-operations.ts";
 import { encodeData } from "../protocols/grpc/messages/data-values.ts";
 import type {
   DataValueMessage,
@@ -43,7 +43,7 @@ export class RemoteDocuments implements DocumentSource {
     const name = operation === "find" ? "QueryDocuments" : "AggregateDocuments";
     const request = requestOf(this.#namespace, bucket, args);
     const rpc = { service: "DataService", name } as const;
-    const isRepeatable = !callWrites({ operation, args });
+    const isRepeatable = !isWritingCall({ operation, args });
     for await (const part of this.#calls.answers(rpc, request, { isRepeatable })) {
       const { documents } = part as DocumentsPartMessage;
       yield { documents: documents.map(bufferOf), isLast: false };

@@ -4,7 +4,7 @@
  */
 import { once } from "node:events";
 import type { Metadata } from "@grpc/grpc-js";
-import { queryWrites } from "../engine/operations/series-operations.ts";
+import { isWritingQuery } from "../engine/operations/series-operations.ts";
 import { interrupted } from "../engine/series/results/query-registry.ts";
 import type { QueryEvent } from "../engine/series/results/query-result.ts";
 import type {
@@ -46,7 +46,7 @@ async function* runQuery(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<QueryEvent, void, undefined> {
   const rpc = { service: "DataService", name: "QuerySeries" } as const;
-  const options = { signal, isRepeatable: !queryWrites(request.text, request.params) };
+  const options = { signal, isRepeatable: !isWritingQuery(request.text, request.params) };
   try {
     for await (const part of calls.answers(rpc, queryMessage(request), options)) {
       yield eventOf(part as QuerySeriesPartMessage);

@@ -18,7 +18,7 @@ import type { Client, ClientDuplexStream, Metadata, ServiceError } from "@grpc/g
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import type { EventSource, TakenEvent } from "../engine/events/event-source.ts";
-import { eventsOf } from "../engine/events/event-source.ts";
+import { iterateEvents } from "../engine/events/event-source.ts";
 import type { EventDelivery, SubscribeOptions } from "../engine/events/events-api.ts";
 import { cancelledReason } from "../models/events/groups/unanswered.ts";
 import { backoffMs } from "../ports/backoff.ts";
@@ -149,7 +149,7 @@ export class RemoteSubscription implements EventSource {
   }
 
   [Symbol.asyncIterator](): AsyncIterator<EventDelivery> {
-    return eventsOf(this);
+    return iterateEvents(this);
   }
 
   async take(): Promise<TakenEvent | undefined> {

@@ -7,11 +7,11 @@ import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
 import { textOfNumber, textsOfNumbers } from "../base/number-text.ts";
-import { checkCount } from "../engine/events/batch-parts.ts";
+import { checkBatchEventCount } from "../engine/events/batch-parts.ts";
 import type { DeliveryRef } from "../engine/events/events-scope-api.ts";
 import type { AnyEventInput } from "../engine/events/events-api.ts";
 import type { TransactionData } from "../engine/library/async-transaction.ts";
-import { checkedTransaction, transactionEnded } from "../engine/library/async-transaction.ts";
+import { checkedTransaction, transactionEndedError } from "../engine/library/async-transaction.ts";
 import type { Clock } from "../ports/clock.ts";
 import { wallTime } from "../ports/machine-time.ts";
 import { encodeData } from "../protocols/grpc/messages/data-values.ts";
@@ -28,7 +28,10 @@ import type {
   CoreTransaction,
   RemoteTransactionEvents,
 } from "../engine/library/async-transaction-api.ts";
-import type { Loan, TransactionConnection } from "../engine/library/run-transaction.ts";
+import type {
+  TransactionAttempt,
+  TransactionConnection,
+} from "../engine/library/run-transaction.ts";
 
 interface Waiting {
   readonly resolve: (answer: DataValueMessage) => void;
@@ -62,13 +65,13 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
     return this.#lost !== undefined;
   }
 
-  lend(): Loan<CoreTransaction> {
+  lend(): TransactionAttempt<CoreTransaction> {
     const operations = new AwaitedCalls();
     const answered: string[] = [];
     let isOver = false;
     const ask: Ask = async (request) => {
       if (!isOver) return this.#ask(request);
-      throw transactionEnded(request.operation);
+      throw transactionEndedError(request.operation);
     };
     return {
       lent: checkedTransaction(dataOver(ask, answered, this.#clock.now()), operations),
@@ -197,7 +200,7 @@ function eventsOver(
       await change("publish", [topic, id, at, payload, how, tagsOf({ meta })]);
     },
     startBatch: async ({ id, children, join, onFailure = "continue" }) => {
-      checkCount(children.length);
+      checkBatchEventCount(children.length);
       const now = wallTime();
       for (const event of [join, ...children]) {
         const refusal = refusalOf(event, now);

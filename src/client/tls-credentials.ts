@@ -6,7 +6,7 @@ import type { SecureContext } from "node:tls";
 import type { ChannelCredentials } from "@grpc/grpc-js";
 import { isError } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import { bytes, fields, optional, someText } from "../engine/common/shape.ts";
+import { bytes, fields, optional, nonEmptyText } from "../engine/common/shape.ts";
 import type { Shape } from "../engine/common/shape.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 
@@ -14,7 +14,7 @@ const connectTls = fields<ConnectTls>({
   ca: optional(bytes),
   cert: optional(bytes),
   key: optional(bytes),
-  servername: optional(someText),
+  servername: optional(nonEmptyText),
 });
 
 /** Validates the `tls` option of connect(). `true` enables TLS with the defaults. */

@@ -19,12 +19,12 @@ import type { SeriesKeys } from "./series/access/series-keys.ts";
 import type { SeriesUsers } from "./series/access/series-users.ts";
 import type { Users } from "./auth/users.ts";
 import type { AdminService } from "./admin/admin-service.ts";
-import type { EngineParts, FollowingParts } from "./parts/engine-parts.ts";
+import type { EngineParts, FollowerEngineParts } from "./parts/engine-parts.ts";
 import type { DocumentBindings } from "./documents/bindings/document-bindings.ts";
 import type { BucketApi } from "./documents/library/bucket-api.ts";
 import type { AnyDocument } from "./documents/library/document-types.ts";
 import type { DocumentSource } from "./documents/library/document-source.ts";
-import { Conversation } from "./library/conversation.ts";
+import { LibrarySession } from "./library/conversation.ts";
 import { closeTimeoutMs } from "./library/close-options.ts";
 import type {
   CloseOptions,
@@ -37,7 +37,7 @@ import { MachineClock } from "./library/database-clock.ts";
 import type { AnyEventInput } from "./events/events-api.ts";
 import { checkEvent, eventsScope } from "./events/events-scope.ts";
 import type { EngineStats, StatsSource } from "./common/metrics.ts";
-import { localWaits, namespaceKeys } from "./library/namespace-keys.ts";
+import { localKeyWaits, namespaceKeys } from "./library/namespace-keys.ts";
 import type { KeysApi } from "./keys/keys-api.ts";
 import type { KeyspaceEvents } from "./keys/keyspace-events.ts";
 import type { NamespacesService } from "./keys/namespaces-service.ts";
@@ -54,22 +54,22 @@ import type { SeriesModels } from "./series/state/series-models.ts";
 import type { SeriesWriteService } from "./series/results/write-service.ts";
 import type { EngineSettings } from "./common/settings.ts";
 import type { NamespacesApi } from "./keys/namespaces-api.ts";
-import type { Transactor } from "./library/transact.ts";
+import type { SyncTransactionRunner } from "./library/transact.ts";
 import type { ZMapApi } from "./keys/zmap-api.ts";
 import { namespaceZMap } from "./library/namespace-zmap.ts";
-import type { Monitors } from "./monitor/monitors.ts";
+import type { MonitorService } from "./monitor/monitors.ts";
 import type { Limits } from "./limits/limits.ts";
 import type { Webhooks } from "./webhooks/webhooks.ts";
-import { shardFigures } from "./parts/shard-figures.ts";
+import { shardStatistics } from "./parts/shard-figures.ts";
 import type { OtherShards } from "./parts/other-shards.ts";
 import { EngineServices } from "./parts/engine-services.ts";
 import { followShard, startShard } from "./parts/start-shard.ts";
 import type { RunningParts } from "./parts/start-shard.ts";
 
-export type { EngineParts, FollowingParts } from "./parts/engine-parts.ts";
+export type { EngineParts, FollowerEngineParts } from "./parts/engine-parts.ts";
 
 /** The state to refresh on a follower. "logins" is like "keys", but bypasses the rate limit. */
-export type RefreshedPart = "keys" | "logins" | "all";
+export type RefreshScope = "keys" | "logins" | "all";
 
 export class Engine implements EmbeddedDatabase, StatsSource {
   readonly clock: DatabaseClock;
@@ -95,7 +95,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   /** Runs the bindings that turn a topic's events into document writes. */
   readonly documentBindings: DocumentBindings;
   /** Provides backlogs, event searches and bulk tasks for operators. */
-  readonly monitors: Monitors;
+  readonly monitors: MonitorService;
   /** Posts the events of webhook groups to their URLs, once a server has started it. */
   readonly webhooks: Webhooks;
   /** Enforces the rate limits and quotas of users, API keys, namespaces and databases. */
@@ -109,7 +109,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
    */
   closeListeners: (() => Promise<void>) | undefined;
   readonly #services: EngineServices;
-  readonly #transactor: Transactor;
+  readonly #transactor: SyncTransactionRunner;
   readonly #transactions: RunningTransactions;
   readonly #parts: EngineParts;
   readonly #shard: Shard;
@@ -155,7 +155,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   }
 
   /** Opens a follower's data read-only. Call refresh() to see records replicated since. */
-  static follow(given: FollowingParts): Engine {
+  static follow(given: FollowerEngineParts): Engine {
     const { parts, running } = followShard(given);
     return new Engine(parts, running);
   }
@@ -164,7 +164,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
    * Advances a follower's view to its newest replicated state. This is cheap for keys and users.
    * The state of events and time series is rebuilt completely, so ask for "all" only when needed.
    */
-  refresh(what: RefreshedPart = "all"): void {
+  refresh(what: RefreshScope = "all"): void {
     for (const shard of [this.#services.keysShard, what === "all" ? this.#shard : undefined]) {
       if (shard instanceof FollowerShard) shard.refresh(what === "logins");
     }
@@ -211,10 +211,10 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   }
 
   /** Opens a session that is driven through the library's operations. */
-  converse(): Conversation {
+  converse(): LibrarySession {
     const { keysShard: shard, namespaces, zmapWatches: watches } = this.#services;
     const session = this.openSession();
-    return new Conversation({
+    return new LibrarySession({
       session,
       spread: this.shards?.spread(session),
       keys: this.#services.keyParts,
@@ -363,11 +363,11 @@ export class Engine implements EmbeddedDatabase, StatsSource {
     this.#transactor.checkOutside();
     if (this.shards !== undefined) return this.shards.keysOf(namespace);
     const parts = this.#services.keyParts;
-    return namespaceKeys({ namespace, waits: localWaits(this.#shard, parts), ...parts });
+    return namespaceKeys({ namespace, waits: localKeyWaits(this.#shard, parts), ...parts });
   }
 
   async stats(): Promise<EngineStats> {
-    const own = await shardFigures(this.#shard, this.#parts);
+    const own = await shardStatistics(this.#shard, this.#parts);
     const events = (await this.shards?.topics.counts()) ?? this.#services.events.counts();
     const models = { ...events, ...(await this.documents.countsOfAll()) };
     return { ...models, ...own, ...this.seriesWork.figures() };

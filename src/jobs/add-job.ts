@@ -3,7 +3,7 @@ import { must } from "../base/assert.ts";
 import { invalidArgument } from "../base/invalid-argument.ts";
 import { withoutUndefined } from "../base/without-undefined.ts";
 import { checkShape, listOf } from "../engine/common/shape.ts";
-import { checkCount } from "../engine/events/batch-parts.ts";
+import { checkBatchEventCount } from "../engine/events/batch-parts.ts";
 import { checkId } from "../engine/events/batch-queries.ts";
 import type { AnyEventInput, PublishOptions } from "../engine/events/publish-api.ts";
 import { isReplacing } from "../engine/events/publish-options.ts";
@@ -56,7 +56,7 @@ export function addBatch(
   checkId("jobs.batch() id", id);
   checkShape(listOf(jobCallShape), calls, "jobs.batch() children");
   checkShape(batchOptionsShape, options, "jobs.batch() options");
-  checkCount(calls.length);
+  checkBatchEventCount(calls.length);
   const { then: last, onFailure } = options;
   const meta = { ...last.options.meta, [BATCH_TAG]: id };
   const joinCall = { ...last, options: { ...last.options, id: last.options.id ?? id, meta } };

@@ -1,6 +1,6 @@
 /** Implements defineJob(), which declares a job type that producers and workers share. */
 import { invalidArgument } from "../base/invalid-argument.ts";
-import { checkShape, fields, optional, someText } from "../engine/common/shape.ts";
+import { checkShape, fields, optional, nonEmptyText } from "../engine/common/shape.ts";
 import type { Job, JobOptions } from "../engine/library/jobs-api.ts";
 import { retryPolicy } from "../engine/operations/event-arguments.ts";
 import { checkTopicName } from "../models/events/topics/catalog.ts";
@@ -9,7 +9,7 @@ import { callOptionsShape, schemaShape } from "./job-arguments.ts";
 const jobOptions = fields<JobOptions<unknown>>({
   schema: schemaShape,
   retry: optional(retryPolicy),
-  deadLetterTopic: optional(someText),
+  deadLetterTopic: optional(nonEmptyText),
 });
 
 /** Defines a type of job, whose events are in `topic`. A definition belongs to no database. */

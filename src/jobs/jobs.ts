@@ -1,6 +1,6 @@
 /** Implements `db.jobs`. A job is an event with a JSON payload, and its topic is its type. */
 import { checkShape, func, object } from "../engine/common/shape.ts";
-import { checkId, unknownBatch } from "../engine/events/batch-queries.ts";
+import { checkId, unknownBatchError } from "../engine/events/batch-queries.ts";
 import { checkDelay } from "../engine/events/check-delay.ts";
 import { checkRange } from "../engine/events/subscribe-request.ts";
 import type { Handle, Job, JobsApi, JobWorkOptions, Run } from "../engine/library/jobs-api.ts";
@@ -30,7 +30,7 @@ export function jobsApi(store: JobStore): JobsApi {
     },
     batchState: async (id) => {
       const batch = await store.data().events.getBatch(id);
-      if (batch === undefined) throw unknownBatch(id);
+      if (batch === undefined) throw unknownBatchError(id);
       const { total, done, dead, cancelled } = batch;
       return { total, done, dead, cancelled };
     },

@@ -1,6 +1,6 @@
 /** Adds the job and workflow APIs to a database, its namespaces and its transactions. */
-import type { EmbeddedDatabase, Members } from "../engine/library/checked-database.ts";
-import { showOthers } from "../engine/common/show-others.ts";
+import type { EmbeddedDatabase, DatabaseMembers } from "../engine/library/checked-database.ts";
+import { forwardMissingMembers } from "../engine/common/show-others.ts";
 import type {
   CoreTransaction,
   RemoteTransaction,
@@ -14,8 +14,8 @@ import type {
   DatabaseClock,
   TransactionScope,
 } from "../engine/library/database-api.ts";
-import type { TransactForms } from "../engine/library/either-transact.ts";
-import { eitherTransact } from "../engine/library/either-transact.ts";
+import type { TransactVariants } from "../engine/library/either-transact.ts";
+import { syncOrAsyncTransact } from "../engine/library/either-transact.ts";
 import { checkNamespace } from "../engine/library/transact-arguments.ts";
 import { isInAsyncTransaction } from "../engine/library/transaction-slots.ts";
 import { addBatch, addJob } from "./add-job.ts";
@@ -31,10 +31,13 @@ const OWN_TRIES = 1000;
 
 /** Builds the database object that open() returns. */
 export function libraryDatabase(engine: EmbeddedDatabase): Database {
-  return showOthers(engine, withJobs(checkedMembers(engine), checkedTransact(engine)));
+  return forwardMissingMembers(engine, withJobs(checkedMembers(engine), checkedTransact(engine)));
 }
 
-export function withJobs(db: Members, core: TransactForms<CoreScope, CoreTransaction>): Database {
+export function withJobs(
+  db: DatabaseMembers,
+  core: TransactVariants<CoreScope, CoreTransaction>,
+): Database {
   const { clock, namespace: coreNamespace, close: closeCore } = db;
   const onClosing = new Set<() => void>();
   const storeOf = (namespace?: string): JobStore => ({
@@ -59,9 +62,9 @@ export function withJobs(db: Members, core: TransactForms<CoreScope, CoreTransac
     for (const listener of onClosing) listener();
     return closeCore(options);
   };
-  return Object.assign(db as Omit<Members, "namespace">, apisOf(storeOf()), {
+  return Object.assign(db as Omit<DatabaseMembers, "namespace">, apisOf(storeOf()), {
     namespace: (name: string) => Object.assign(coreNamespace(name), apisOf(storeOf(name))),
-    transact: eitherTransact(forms),
+    transact: syncOrAsyncTransact(forms),
     close,
     [Symbol.asyncDispose]: close,
   });
@@ -70,9 +73,9 @@ export function withJobs(db: Members, core: TransactForms<CoreScope, CoreTransac
 type StoreOf = (namespace?: string) => JobStore;
 
 function transactWithJobs(
-  { sync, async }: TransactForms<CoreScope, CoreTransaction>,
+  { sync, async }: TransactVariants<CoreScope, CoreTransaction>,
   storeOf: StoreOf,
-): TransactForms {
+): TransactVariants {
   return {
     sync: sync && ((operation) => sync((tx) => operation(extend(tx, storeOf) as TransactionScope))),
     async: (operation, options) => {

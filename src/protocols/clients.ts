@@ -7,7 +7,7 @@
  * on demand.
  */
 import { CronosError } from "../base/errors.ts";
-import { keepsAll } from "../engine/auth/lost-rights.ts";
+import { keepsAllPermissions } from "../engine/auth/lost-rights.ts";
 import type { UserChange, Users } from "../engine/auth/users.ts";
 import type { Limits } from "../engine/limits/limits.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -88,7 +88,7 @@ export function endTransaction(
   transaction: InteractiveTransaction | undefined,
   change: UserChange,
 ): void {
-  if (transaction === undefined || keepsAll(change)) return;
+  if (transaction === undefined || keepsAllPermissions(change)) return;
   const text = "Transaction not committed: the rules of its user were changed. Run it again";
   transaction.end(new CronosError("CONFLICT", text, { details: { reason: "void" } }));
 }

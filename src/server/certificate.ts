@@ -6,7 +6,7 @@
  * Invalid files, for instance half-written ones, are ignored: the old certificate stays in use.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
-import { RareWarnings } from "../engine/common/rare-warnings.ts";
+import { ThrottledWarnings } from "../engine/common/rare-warnings.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { ListenerTls, TlsContent } from "../protocols/tls-port.ts";
 import { readTls, tlsFilesNow } from "./config/read-tls.ts";
@@ -30,7 +30,7 @@ export class Certificate implements ListenerTls {
   readonly isOnly: boolean;
   #files: TlsFiles;
   readonly #parts: CertificateParts;
-  readonly #refusals: RareWarnings;
+  readonly #refusals: ThrottledWarnings;
   #current: CheckedTls;
   /** The content of the files when they were last read, used to detect changes. */
   #seen: string | undefined;
@@ -43,7 +43,7 @@ export class Certificate implements ListenerTls {
     this.#files = files;
     this.#parts = parts;
     const { clock, log } = parts;
-    this.#refusals = new RareWarnings({ clock, warn: (message) => log.warn({}, message) });
+    this.#refusals = new ThrottledWarnings({ clock, warn: (message) => log.warn({}, message) });
     this.isOnly = files.isOnly;
     this.#seen = tlsFilesNow(files);
     this.#current = parts.checked ?? readTls(files);

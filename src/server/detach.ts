@@ -7,7 +7,7 @@ import { detachNode } from "../engine/open/leave-cluster.ts";
 import { openFileTree } from "../engine/open/open-file-tree.ts";
 import { alignShards } from "../sharding/offline/align-shards.ts";
 import { detachShards } from "../sharding/offline/detach-shards.ts";
-import { furtherShards } from "../engine/layout/directories.ts";
+import { listNonMetaShards } from "../engine/layout/directories.ts";
 import { withStoppedShards } from "../sharding/offline/stopped-shards.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
@@ -21,7 +21,7 @@ type Parts = Pick<ServerParts, "clock" | "log">;
 export async function detach(config: ServerConfig, parts: Parts): Promise<void> {
   const { connect, ...options } = optionsOf(config, parts);
   const { dataDir } = config;
-  if ((await furtherShards(options.disk, dataDir)).length > 0) {
+  if ((await listNonMetaShards(options.disk, dataDir)).length > 0) {
     return detachShards(dataDir, { ...options, connect });
   }
   return detachNode(dataDir, { ...options, connect: connect && (() => connect(0)) });

@@ -1,5 +1,5 @@
 /** Logs and counts the samples of Prometheus and OpenTelemetry that were not stored. */
-import { RareWarnings } from "../engine/common/rare-warnings.ts";
+import { ThrottledWarnings } from "../engine/common/rare-warnings.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { DroppedSamples } from "../protocols/http/influx/drop-tally.ts";
 
@@ -10,7 +10,7 @@ export function droppedSamplesReporter(parts: {
   readonly warn: (message: string) => void;
   readonly count: (dropped: DroppedSamples) => void;
 }): (dropped: DroppedSamples) => void {
-  const warnings = new RareWarnings(parts);
+  const warnings = new ThrottledWarnings(parts);
   return (dropped) => {
     const { protocol, database, reason, count, example } = dropped;
     parts.count(dropped);

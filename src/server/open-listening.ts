@@ -10,7 +10,7 @@ import type { EngineMetrics } from "../engine/common/metrics.ts";
 import { engineSettings } from "../engine/common/settings.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { ListenAddresses } from "../engine/open/listen-options.ts";
-import { reporting } from "../engine/open/open.ts";
+import { reportersOf } from "../engine/open/open.ts";
 import type { OpenOptions } from "../engine/open/open.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { untraced } from "../ports/tracing.ts";
@@ -33,7 +33,7 @@ export async function openListening(path: string, options: OpenOptions): Promise
   checkClock(path, options);
   const settings = engineSettings(options.settings);
   const config = { ...listenConfig(must(options.listen)), dataDir: path, engine: settings };
-  const { metrics, warn } = reporting(options);
+  const { metrics, warn } = reportersOf(options);
   let opened: Engine | undefined;
   const parts: ServerParts = {
     clock: new RealClock(),

@@ -12,7 +12,7 @@ import { BlockList, isIP } from "node:net";
 import type { LookupFunction } from "node:net";
 import { CronosError } from "../base/errors.ts";
 import { productVersion } from "../base/product-version.ts";
-import type { Outbound, Post, PostAnswer } from "../engine/webhooks/webhook.ts";
+import type { WebhookSender, WebhookPost, WebhookResponse } from "../engine/webhooks/webhook.ts";
 import type { Clock } from "../ports/clock.ts";
 import { allowing } from "./config/allowed-hosts.ts";
 import type { AllowedHost } from "./config/allowed-hosts.ts";
@@ -46,7 +46,7 @@ export function webhookOutbound(
   hosts: readonly AllowedHost[],
   clock: Clock,
   resolve: typeof lookup = lookup,
-): Outbound {
+): WebhookSender {
   const agentsWith = (options: { readonly lookup?: LookupFunction }) => {
     const kept = { keepAlive: true, timeout: IDLE_MS, ...options };
     return { http: new HttpAgent(kept), https: new HttpsAgent(kept) };
@@ -95,7 +95,7 @@ function familyOf(address: string): "ipv4" | "ipv6" {
   return address.includes(":") ? "ipv6" : "ipv4";
 }
 
-async function send(post: Post, agent: HttpAgent, clock: Clock): Promise<PostAnswer> {
+async function send(post: WebhookPost, agent: HttpAgent, clock: Clock): Promise<WebhookResponse> {
   const { url, body, timeoutMs, signal } = post;
   const headers = {
     ...post.headers,

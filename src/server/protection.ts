@@ -9,13 +9,13 @@
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { AccessState } from "../engine/auth/access.ts";
-import { everything } from "../engine/auth/access.ts";
+import { unrestrictedUserState } from "../engine/auth/access.ts";
 import { adminRequest } from "../engine/auth/admin-request.ts";
-import { binary } from "../engine/auth/binary.ts";
-import { hasOtherPasswords } from "../engine/auth/logins.ts";
+import { toBinaryString } from "../engine/auth/binary.ts";
+import { passwordsDiffer } from "../engine/auth/logins.ts";
 import { isOfSeriesAlone } from "../engine/series/access/series-users.ts";
 import type { Account, Users } from "../engine/auth/users.ts";
-import { defaultUser, isOpen } from "../engine/auth/users.ts";
+import { defaultUser, isPasswordless } from "../engine/auth/users.ts";
 import { formatListenAddress, isLoopback } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 
@@ -43,16 +43,16 @@ export async function protect(users: Users, config: ServerConfig, warn: Warn): P
   let stopWarning: (() => void) | undefined;
   const changePassword = (password: string): void => {
     stopWarning?.();
-    users.requirePassword(binary(password));
+    users.requirePassword(toBinaryString(password));
     // Rehashing can run in the background, because it changes only how the password is displayed.
     users.renewPasswords(defaultUser).catch(() => undefined);
-    stopWarning = warnOfChangedPassword(users, binary(password), warn);
+    stopWarning = warnOfChangedPassword(users, toBinaryString(password), warn);
   };
   if (respPassword !== undefined) {
-    await warnOfStoredPassword(users, binary(respPassword), warn);
+    await warnOfStoredPassword(users, toBinaryString(respPassword), warn);
     changePassword(respPassword);
   }
-  if (config.requiresAuth && isOpen(users.default)) {
+  if (config.requiresAuth && isPasswordless(users.default)) {
     warn(
       "--auth-enabled protects only time series: every client of RESP, gRPC and the rest of HTTP " +
         "has all permissions there until CRONOS_REQUIREPASS sets a password",
@@ -65,7 +65,8 @@ export async function protect(users: Users, config: ServerConfig, warn: Warn): P
 
 /** Applies the password like protect(), but on a follower, which neither writes nor warns. */
 export function protectFollower(users: Users, config: ServerConfig): Protection {
-  const changePassword = (password: string): void => users.requirePassword(binary(password));
+  const changePassword = (password: string): void =>
+    users.requirePassword(toBinaryString(password));
   if (config.respPassword !== undefined) changePassword(config.respPassword);
   else if (!config.isInsecure) refuseToOpen(users);
   return { changePassword };
@@ -77,7 +78,7 @@ function publicAddressOf({ resp, http, grpc, mongo, admin }: ServerConfig): stri
 }
 
 function refuseToOpen(users: Users): void {
-  if (!isOpen(users.default) || users.default.access.state.hadPassword !== true) return;
+  if (!isPasswordless(users.default) || users.default.access.state.hadPassword !== true) return;
   throw new CronosError(
     "INVALID_ARGUMENT",
     "Refused to open this database without a password: it had a password until now. Set one for " +
@@ -88,7 +89,7 @@ function refuseToOpen(users: Users): void {
 /** Warns if the database has users while clients without a password still have all permissions. */
 function warnOfOpenDefault(users: Users, { requiresAuth }: ServerConfig, warn: Warn): void {
   const { access } = users.default;
-  if (!isOpen(users.default) || !access.isAdministrator) return;
+  if (!isPasswordless(users.default) || !access.isAdministrator) return;
   const others = users.all.filter(({ name, access: { state } }) => {
     return name !== defaultUser && !(requiresAuth && isOfSeriesAlone(state));
   });
@@ -102,7 +103,7 @@ function warnOfOpenDefault(users: Users, { requiresAuth }: ServerConfig, warn: W
 /** Stores, for the next start, whether there was a password. */
 function notePassword(users: Users, { respPassword }: ServerConfig): Promise<void> {
   const hadPassword = respPassword !== undefined;
-  return users.update(defaultUser, (state: AccessState = everything) => {
+  return users.update(defaultUser, (state: AccessState = unrestrictedUserState) => {
     return (state.hadPassword === true) === hadPassword ? state : { ...state, hadPassword };
   });
 }
@@ -122,7 +123,7 @@ async function warnOfStoredPassword(users: Users, password: string, warn: Warn):
  */
 function warnOfChangedPassword(users: Users, password: string, warn: Warn): () => void {
   return users.onChange(({ account, before }) => {
-    if (account !== users.default || !hasOtherPasswords(before, account.access.state)) return;
+    if (account !== users.default || !passwordsDiffer(before, account.access.state)) return;
     const check = async (): Promise<void> => {
       if (await users.hasOnly(defaultUser, password)) return;
       warn(

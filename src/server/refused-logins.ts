@@ -1,7 +1,7 @@
 /** Counts the failed logins of all protocols, and logs them at most once a minute. */
 import type { EngineMetrics } from "../engine/common/metrics.ts";
 import type { Users } from "../engine/auth/users.ts";
-import { RareWarnings } from "../engine/common/rare-warnings.ts";
+import { ThrottledWarnings } from "../engine/common/rare-warnings.ts";
 import type { Clock } from "../ports/clock.ts";
 
 export interface RefusedLoginParts {
@@ -11,7 +11,7 @@ export interface RefusedLoginParts {
 }
 
 export function reportRefusedLogins(users: Users, parts: RefusedLoginParts): void {
-  const warnings = new RareWarnings(parts);
+  const warnings = new ThrottledWarnings(parts);
   users.denials.onEntry(({ reason, user, client }) => {
     if (reason !== "auth") return;
     parts.metrics.count("loginsRefused");

@@ -29,7 +29,7 @@ import { tellConsole, tellWarnings } from "./tell-console.ts";
 import { terminalLines } from "./terminal-log.ts";
 import { startTracing } from "./tracing/start-tracing.ts";
 import { consoleAddress } from "./web-settings.ts";
-import { furtherShards, isShardedNode } from "../engine/layout/directories.ts";
+import { listNonMetaShards, isShardedNode } from "../engine/layout/directories.ts";
 import { currentPlatform } from "../ports/platform.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 
@@ -130,7 +130,7 @@ async function start(
   }
   const disk = new RealDisk();
   const isSharded =
-    (await furtherShards(disk, dataDir)).length > 0 || (await isShardedNode(disk, dataDir));
+    (await listNonMetaShards(disk, dataDir)).length > 0 || (await isShardedNode(disk, dataDir));
   if (isSharded || (processes !== "last" && processes !== 1)) {
     const { Supervisor } = await import("./processes/supervisor.ts");
     await parts.probes.release();

@@ -12,7 +12,7 @@
  */
 import { CronosError, isCronosError, toCronosError } from "../base/errors.ts";
 import { saveBackup } from "../engine/backup/save-backup.ts";
-import { inDirectory } from "../engine/common/data-directory.ts";
+import { explainDirectoryErrors } from "../engine/common/data-directory.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { Disk } from "../ports/disk.ts";
 import { backupFiles, backupName } from "./backup-names.ts";
@@ -188,7 +188,7 @@ export class ScheduledBackups {
   async #files(): Promise<BackupFile[]> {
     const { directory } = this.#schedule;
     const { disk } = this.#parts;
-    await inDirectory(directory, disk.makeDirectory(directory));
+    await explainDirectoryErrors(directory, disk.makeDirectory(directory));
     return backupFiles(await disk.list(directory));
   }
 

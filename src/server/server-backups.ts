@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import { shardNumbers } from "../cluster/slot-map.ts";
 import { createBackup } from "../engine/backup/create-backup.ts";
 import type { BackupEnd } from "../engine/backup/increment.ts";
-import { paced } from "../engine/backup/paced.ts";
+import { throttleChunks } from "../engine/backup/paced.ts";
 import type { OpenNode } from "../engine/open/open-node.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { isInside } from "./config/backup-directory.ts";
@@ -45,7 +45,7 @@ export class ServerBackups {
     const dataDir = this.#dataDir;
     const parts = this.#parts;
     if (this.#node === undefined) {
-      return paced(await createBackup(dataDir, parts, since), parts.clock);
+      return throttleChunks(await createBackup(dataDir, parts, since), parts.clock);
     }
     const { createNodeBackup } = await import("../engine/backup/node-backup.ts");
     const { holdLog, holdLogOf, countShards } = await this.#node;
@@ -54,7 +54,10 @@ export class ServerBackups {
         .slice(1)
         .map((shard) => ({ shard, holdLog: holdLogOf(shard) }));
     };
-    return paced(createNodeBackup(dataDir, { ...parts, holdLog, further }, since), parts.clock);
+    return throttleChunks(
+      createNodeBackup(dataDir, { ...parts, holdLog, further }, since),
+      parts.clock,
+    );
   };
 
   /** Sets the open database. A cluster node calls this again after each role change. */

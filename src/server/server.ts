@@ -13,7 +13,7 @@ import type { BrokerReport } from "../cluster/broker-report.ts";
 import type { ClusterView } from "../cluster/cluster-view.ts";
 import type { ReplicaVerification } from "../cluster/verify-replicas.ts";
 import type { AdminApi } from "../engine/admin/admin-api.ts";
-import type { KeyOperations } from "../engine/operations/guarded-series-keys.ts";
+import type { ApiKeyOperations } from "../engine/operations/guarded-series-keys.ts";
 import type { SeriesAccess } from "../engine/operations/series-access.ts";
 import type { DocumentBindings } from "../engine/documents/bindings/document-bindings.ts";
 import type { EmbeddedDatabase } from "../engine/library/checked-database.ts";
@@ -45,7 +45,7 @@ import { reportRefusedLogins } from "./refused-logins.ts";
 import type { RunningSettings } from "./running-settings.ts";
 import { ServerBackups } from "./server-backups.ts";
 import { serverStatus } from "./server-status.ts";
-import type { Monitors } from "../engine/monitor/monitors.ts";
+import type { MonitorService } from "../engine/monitor/monitors.ts";
 import type { Webhooks } from "../engine/webhooks/webhooks.ts";
 import { webhookOutbound } from "./post-webhooks.ts";
 import type { AdminService } from "../engine/admin/admin-service.ts";
@@ -63,7 +63,7 @@ export interface ServerEngine extends StatsSource, RespEngine {
   /** The bindings through which a topic's events write documents. */
   readonly documentBindings?: DocumentBindings;
   readonly admin?: AdminApi & Pick<AdminService, "databaseId" | "readAllRows">;
-  readonly monitors?: Pick<Monitors, "of" | "recordRates">;
+  readonly monitors?: Pick<MonitorService, "of" | "recordRates">;
   readonly webhooks?: Pick<Webhooks, "start" | "list" | "put" | "delete">;
   /**
    * The embedded database API, used for keys, ordered maps, namespaces, documents and workflows.
@@ -72,7 +72,7 @@ export interface ServerEngine extends StatsSource, RespEngine {
   namespaceNames?(): Iterable<string>;
   /** The service that stores time-series points. */
   readonly seriesWrites?: Pick<SeriesWriteService, "write">;
-  readonly seriesKeys?: KeyOperations;
+  readonly seriesKeys?: ApiKeyOperations;
   readonly seriesAccess?: SeriesAccess;
   readonly queries?: Pick<QueryService, "run" | "registry">;
   readonly limits?: Limits;

@@ -8,7 +8,7 @@
 import { toCronosError } from "../base/errors.ts";
 import type { LinkService } from "../cluster/links.ts";
 import type { SlotMap } from "../cluster/slot-map.ts";
-import { allEnded } from "../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../engine/common/all-ended.ts";
 import { jsonValue } from "../models/events/topics/rows.ts";
 import type { BucketPlacer } from "./documents/bucket-placer.ts";
 import { runMove } from "./moves/run-move.ts";
@@ -19,7 +19,12 @@ import type { KeyMover } from "./moves/mover.ts";
 import type { LocalShard } from "./links/own-shard.ts";
 import { readShardPlan } from "./placement/plan.ts";
 import type { ShardPlan } from "./placement/plan.ts";
-import { hasReached, mapKey, planKey, reachedKey } from "../engine/layout/rows.ts";
+import {
+  hasReachedMapVersion,
+  slotMapKey,
+  planKey,
+  reachedVersionKey,
+} from "../engine/layout/rows.ts";
 
 /** The number of failed attempts between two warnings that slots cannot move. */
 const FAILURES_PER_WARNING = 80;
@@ -115,10 +120,10 @@ export class Balancer {
    */
   async #storeReachedVersion(): Promise<void> {
     const { shard, routes, links } = this.#own;
-    if (links.isClosed || hasReached(shard.tip, routes.map.version)) return;
+    if (links.isClosed || hasReachedMapVersion(shard.tip, routes.map.version)) return;
     await shard.execute((tx) => {
       tx.useReserve();
-      if (!this.isMoving) tx.put(reachedKey, jsonValue(routes.map.version));
+      if (!this.isMoving) tx.put(reachedVersionKey, jsonValue(routes.map.version));
     });
   }
 
@@ -168,7 +173,7 @@ export class Balancer {
     const { map } = this.#own.routes;
     if (!map.isMoving) return this.#maps.finish();
     const drains = [this.#maps.finish(), ...map.sources.map((source) => this.#keys.drain(source))];
-    await allEnded(drains);
+    await allSettledOrThrow(drains);
     await this.#store(map.settled());
   }
 
@@ -176,7 +181,7 @@ export class Balancer {
   #store(map: SlotMap): Promise<void> {
     return this.#own.shard.execute((tx) => {
       tx.useReserve();
-      tx.put(mapKey, jsonValue(map));
+      tx.put(slotMapKey, jsonValue(map));
     });
   }
 }

@@ -15,19 +15,24 @@ import { LocalNetwork } from "../ports/local-network.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import type { Engine } from "../engine/engine.ts";
-import { open, reporting } from "../engine/open/open.ts";
+import { open, reportersOf } from "../engine/open/open.ts";
 import type { OpenOptions, ShardOpenOptions } from "../engine/open/open.ts";
-import { furtherShards, shardDirectory } from "../engine/layout/directories.ts";
+import { listNonMetaShards, shardDirectory } from "../engine/layout/directories.ts";
 import {
-  checkMetaThere,
-  checkShardsThere,
-  hasDrained,
-  removeDrained,
+  checkMetaShardExists,
+  checkShardsExist,
+  hasDrainedShards,
+  removeDrainedShards,
 } from "../engine/open/own-directories.ts";
 import { within } from "../ports/sleep.ts";
 import { duplicateIdsError, findSettledDuplicates } from "./documents/settled-duplicates.ts";
 import { withShardCount, withoutCluster } from "./placement/plan.ts";
-import { checkWhole, preparedKind, rowsOf, storedShards } from "../engine/layout/rows.ts";
+import {
+  checkUnsharded,
+  preparedKind,
+  rowsWithPrefix,
+  storedShardCount,
+} from "../engine/layout/rows.ts";
 import { Shards } from "./shards.ts";
 
 /**
@@ -59,14 +64,15 @@ export async function consolidateShards(
   openShard: OpenShard = open,
 ): Promise<void> {
   const disk = new RealDisk();
-  if ((await furtherShards(disk, dataDir)).length > 0) await checkMetaThere(disk, dataDir);
-  else if (!(await hasDrained(disk, dataDir))) return;
+  if ((await listNonMetaShards(disk, dataDir)).length > 0)
+    await checkMetaShardExists(disk, dataDir);
+  else if (!(await hasDrainedShards(disk, dataDir))) return;
   // Always sync, whatever fsync mode the caller chose, because the only other copy of the moved
   // data is deleted.
   const settings = { ...options.settings, fsyncMode: "batch" } as const;
   // The shards log nothing: fatal problems are thrown, and the open() that follows reports the
   // rest.
-  const { warn } = reporting(options);
+  const { warn } = reportersOf(options);
   const quiet = { info: () => {}, warn: () => {} };
   const ofShard = { settings, clock: "real", isShard: true, ignoresQuotas: true } as const;
   const own = { ...options, ...quiet, ...ofShard };
@@ -76,18 +82,18 @@ export async function consolidateShards(
     const meta = await openShard(dataDir, own);
     engines.set(META_SHARD, meta);
     const { shard: metaShard } = meta.shardParts;
-    await checkShardsThere(disk, dataDir, storedShards(metaShard.tip));
+    await checkShardsExist(disk, dataDir, storedShardCount(metaShard.tip));
     // List the shards again, because only the directory lock keeps others from adding or removing a
     // shard.
-    const further = await furtherShards(disk, dataDir);
+    const further = await listNonMetaShards(disk, dataDir);
     for (const shard of further) {
       engines.set(shard, await openShard(shardDirectory(dataDir, shard), own));
     }
     if (further.length > 0) await new Consolidation(dataDir, engines).run(warn);
     await metaShard.tipDurable();
-    checkWhole(metaShard.tip, dataDir);
+    checkUnsharded(metaShard.tip, dataDir);
     for (const shard of further) await must(engines.get(shard)).close();
-    await removeDrained(disk, dataDir, further).catch((error: unknown) => {
+    await removeDrainedShards(disk, dataDir, further).catch((error: unknown) => {
       warn(`Drained shards of ${dataDir} could not be removed: ${toCronosError(error).message}`);
     });
     await meta.close();
@@ -138,7 +144,7 @@ class Consolidation {
 
   #hasPrepared(): boolean {
     return [...this.#engines.values()].some(({ shardParts }) => {
-      return [...rowsOf(shardParts.shard.tip, preparedKind)].length > 0;
+      return [...rowsWithPrefix(shardParts.shard.tip, preparedKind)].length > 0;
     });
   }
 

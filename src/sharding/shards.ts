@@ -16,7 +16,7 @@ import { ShardedDocuments } from "./documents/spread-documents.ts";
 import { ShardedTopics } from "./topics/spread-topics.ts";
 import type { EventParts } from "./topics/topic-parts.ts";
 import type { Documents } from "../engine/documents/documents.ts";
-import { endOf } from "../engine/keys/key-waits.ts";
+import { abortableWait } from "../engine/keys/key-waits.ts";
 import type { KeyWaits } from "../engine/keys/key-waits.ts";
 import type { KeysApi } from "../engine/keys/keys-api.ts";
 import type { KeyspaceEvents } from "../engine/keys/keyspace-events.ts";
@@ -29,7 +29,7 @@ import type { ForwardedWrites } from "./points/passed-writes.ts";
 import { PointMover } from "./points/point-mover.ts";
 import { shareSeries } from "./points/share-series.ts";
 import type { SeriesParts } from "./points/share-series.ts";
-import type { SpreadSession } from "../engine/library/conversation.ts";
+import type { CrossShardSession } from "../engine/library/conversation.ts";
 import type { Session } from "../engine/sessions/session.ts";
 import { AllKeys } from "./keys/all-keys.ts";
 import { IncomingElements } from "./moves/arriving-fields.ts";
@@ -55,7 +55,7 @@ import { CrossShardWaits } from "./keys/spread-waits.ts";
 import { LoadBalancer } from "./placement/load-balancer.ts";
 import { shardLocator } from "./placement/locator.ts";
 import { SlotRoutes } from "./placement/routes.ts";
-import { mapKey, placementIn } from "../engine/layout/rows.ts";
+import { slotMapKey, decodePlacement } from "../engine/layout/rows.ts";
 import { ShardHealth } from "./links/shard-health.ts";
 import { NotificationHolds } from "./links/notification-holds.ts";
 import { BackgroundTasks } from "./links/background-tasks.ts";
@@ -157,7 +157,7 @@ export class Shards implements OtherShards {
   constructor(engine: ShardEngine, options: ShardsOptions) {
     const { shard, clock, random, series } = engine.shardParts;
     const links = new Links({ ...options, clock, time: shard });
-    const routes = new SlotRoutes(placementIn(shard.tip.get(mapKey)), clock);
+    const routes = new SlotRoutes(decodePlacement(shard.tip.get(slotMapKey)), clock);
     const locks = new KeyLocks();
     const held = new HeldRows(clock);
     const tasks = new BackgroundTasks({ ...engine.shardParts, links, onFault: options.onFault });
@@ -284,7 +284,7 @@ export class Shards implements OtherShards {
     const awaited = { space: () => session.keys().space, keys: [key], type, timeoutMs };
     const caller = { session, otherKeys: [], isWrite: false, hasTriedHere: false };
     const wait = this.waits.wait({ ...awaited, attempt: () => true }, caller);
-    if ((await endOf(wait, signal)) === undefined) return;
+    if ((await abortableWait(wait, signal)) === undefined) return;
     await this.holds.released({ namespaceId: session.namespace.id, keys: [key] });
   };
 
@@ -294,7 +294,7 @@ export class Shards implements OtherShards {
   }
 
   /** Wraps a library session on the meta shard, so that its transactions can use all shards. */
-  spread(session: Session): SpreadSession {
+  spread(session: Session): CrossShardSession {
     const coordinator = this.coordinate(session);
     return {
       transactions: coordinator,

@@ -9,7 +9,7 @@ import { connect } from "../../src/client/connect.ts";
 import type { RemoteDatabase } from "../../src/client/connect.ts";
 import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
 import type { EventInput, EventWorker } from "../../src/engine/events/events-api.ts";
-import { openWith } from "../../src/engine/open/open.ts";
+import { openWithClock } from "../../src/engine/open/open.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { scenarioPause } from "../support/scenario-pause.ts";
@@ -128,7 +128,7 @@ export async function startShop(pending: number): Promise<Shop> {
 export async function writeShop(directory: string, pending: number): Promise<void> {
   const start = Date.now();
   const clock = new SimulatedClock(start - 2 * DAY);
-  const db = await openWith(clock, directory, { settings: { fsyncMode: "periodic" } });
+  const db = await openWithClock(clock, directory, { settings: { fsyncMode: "periodic" } });
   const traffic = new Traffic(1);
   await db.events.configureTopic("emails", { maxAttempts: 4, retryBackoffMs: 60_000 });
   await db.events.configureTopic("webhooks", { maxAttempts: 1 });

@@ -12,7 +12,7 @@ import { repairData } from "../../src/cli/repair/repair-data.ts";
 import type { Engine } from "../../src/engine/engine.ts";
 import { openFileTree } from "../../src/engine/open/open-file-tree.ts";
 import { open } from "../../src/engine/open/open.ts";
-import { nameRow } from "../../src/engine/open/row-names.ts";
+import { describeRowInView } from "../../src/engine/open/row-names.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
 import { RealRandom } from "../../src/ports/real-random.ts";
@@ -67,7 +67,7 @@ const tree = openLmdbTree(`${original}/store`);
 /** The last row of each kind. */
 const rows = new Map<string, { readonly row: Key; readonly name: string }>();
 for (const [row] of tree.range("", undefined)) {
-  rows.set(row.slice(0, row.startsWith("S") ? 3 : 2), { row, name: nameRow(tree, row) });
+  rows.set(row.slice(0, row.startsWith("S") ? 3 : 2), { row, name: describeRowInView(tree, row) });
 }
 await tree.close();
 

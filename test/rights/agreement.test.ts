@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { after, before, test } from "node:test";
 import type { Operation } from "../../src/engine/operations/operation.ts";
-import { queryWrites } from "../../src/engine/operations/series-operations.ts";
+import { isWritingQuery } from "../../src/engine/operations/series-operations.ts";
 import { operations } from "../../src/engine/operations/table.ts";
 import { encodeData } from "../../src/protocols/grpc/messages/data-values.ts";
 import { encoded } from "../support/documents-fixture.ts";
@@ -229,7 +229,7 @@ test("CLIENT PAUSE WRITE blocks exactly the operations that write", async () => 
 test("CLIENT PAUSE WRITE blocks exactly the statements that write", async () => {
   const statements = seriesOperations.flatMap(requestsOf).flatMap((request) => {
     if (request.kind !== "InfluxQL statement") return [];
-    return [[request, queryWrites(request.text)] as const];
+    return [[request, isWritingQuery(request.text)] as const];
   });
   const held = statements.flatMap(([{ name }, writes]) => (writes ? [name] : []));
   for (const name of ["drop database", "select", "delete"]) assert.ok(held.includes(name), name);

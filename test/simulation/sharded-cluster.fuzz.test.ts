@@ -5,7 +5,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { preparedKind, rowsOf } from "../../src/engine/layout/rows.ts";
+import { preparedKind, rowsWithPrefix } from "../../src/engine/layout/rows.ts";
 import type { ShardChange } from "../../src/sharding/shard-control.ts";
 import { ShardedCluster } from "../support/sharded-cluster.ts";
 import { mapNamespaces } from "../support/sharded-maps.ts";
@@ -69,7 +69,7 @@ for (const seed of seeds(1, 30)) {
       await checkMapBooks(all, maps);
       for (let shard = 0; shard < all.doors; shard++) {
         const { tip } = must(all.leaderOf(shard)?.serving).engine.shardParts.shard;
-        assert.deepEqual(rowsOf(tip, preparedKind), []);
+        assert.deepEqual(rowsWithPrefix(tip, preparedKind), []);
       }
       const done = bank.transfers.filter(({ outcome }) => outcome === "done").length;
       t.diagnostic(`${done} of ${bank.transfers.length} done; ${JSON.stringify(bank.counts)}`);

@@ -7,7 +7,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { keySlot } from "../../src/base/crc16.ts";
-import { decisionKind, preparedKind, rowsOf } from "../../src/engine/layout/rows.ts";
+import { decisionKind, preparedKind, rowsWithPrefix } from "../../src/engine/layout/rows.ts";
 import { mapOfRow, mapOperations } from "../../src/models/zmap/rows.ts";
 import { createMaps } from "../support/sharded-maps.ts";
 import { SimulatedShards } from "../support/simulated-shards.ts";
@@ -28,7 +28,10 @@ async function checkShards(all: SimulatedShards): Promise<void> {
   const { map } = all.shards(0).routes;
   for (let shard = 0; shard < SHARDS; shard++) {
     const { tip } = all.engine(shard).shardParts.shard;
-    assert.deepEqual([rowsOf(tip, preparedKind), rowsOf(tip, decisionKind)], [[], []]);
+    assert.deepEqual(
+      [rowsWithPrefix(tip, preparedKind), rowsWithPrefix(tip, decisionKind)],
+      [[], []],
+    );
     assert.equal((await all.engine(shard).stats()).transactionsOpen, 0);
     for (const [row] of tip.range(mapOperations.start, mapOperations.end)) {
       assert.equal(map.ownerOfMap(must(mapOfRow(row))), shard);

@@ -2,7 +2,7 @@
 import { must } from "../../src/base/assert.ts";
 import { epoch, logIndex } from "../../src/base/ids.ts";
 import { nodeFile } from "../../src/cluster/node-file.ts";
-import type { OwnConnection } from "../../src/engine/open/leave-cluster.ts";
+import type { DetachConnection } from "../../src/engine/open/leave-cluster.ts";
 import { alignShards } from "../../src/sharding/offline/align-shards.ts";
 import type { AlignShardsParts } from "../../src/sharding/offline/align-shards.ts";
 import { shardDirectory } from "../../src/engine/layout/directories.ts";
@@ -49,7 +49,7 @@ export class StoppedNode {
     return [0, 1].map((shard) => this.store(shard).appliedIndex);
   }
 
-  readonly connect = async (shard: number): Promise<OwnConnection> => {
+  readonly connect = async (shard: number): Promise<DetachConnection> => {
     const { clock, random } = this;
     const log = must(this.#streams[shard]).connect({ clock, random, faults: noFaults });
     return { log, logMadeAt: "today", close: async () => {} };

@@ -1,9 +1,9 @@
 /** A database whose webhooks post to a fake receiver. */
 import type { TestContext } from "node:test";
 import type {
-  Outbound,
-  Post,
-  PostAnswer,
+  WebhookSender,
+  WebhookPost,
+  WebhookResponse,
   WebhookRequest,
 } from "../../src/engine/webhooks/webhook.ts";
 import { EngineFixture } from "./engine-fixture.ts";
@@ -12,17 +12,17 @@ export const everybody = { namespace: "global", account: undefined };
 export const name = { topic: "t", group: "g" };
 export const url = "https://a.example/hook/7?token=x";
 
-export class Receiver implements Outbound {
-  readonly posts: Post[] = [];
+export class Receiver implements WebhookSender {
+  readonly posts: WebhookPost[] = [];
   /** The responses to the next posts. Once they are used up, posts get status 204. */
-  readonly answers: (Partial<PostAnswer> | Error | "none")[] = [];
+  readonly answers: (Partial<WebhookResponse> | Error | "none")[] = [];
   host = "a.example";
 
   refusalOf({ host }: URL): string | undefined {
     return host === this.host ? undefined : `${host} is not allowed`;
   }
 
-  async post(post: Post): Promise<PostAnswer> {
+  async post(post: WebhookPost): Promise<WebhookResponse> {
     this.posts.push(post);
     const answer = this.answers.shift();
     if (answer instanceof Error) throw answer;

@@ -12,7 +12,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { setImmediate } from "node:timers/promises";
 import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
-import { open as openEngine, openWith } from "../../src/engine/open/open.ts";
+import { open as openEngine, openWithClock } from "../../src/engine/open/open.ts";
 import { open } from "../../src/index.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
@@ -46,7 +46,7 @@ for (const version of [firstReleased, "fd97d36", "records"]) {
   test(`a directory from version ${version} opens with all its data`, async (t) => {
     const path = unpack(t, version);
     // Event ids are only deduplicated for a week after the archive was written.
-    const db = await openWith(new SimulatedClock(writtenAt(path)), path, {});
+    const db = await openWithClock(new SimulatedClock(writtenAt(path)), path, {});
     await check(db);
     if (version !== firstReleased) await checkMore(db);
     await db.close();
@@ -124,7 +124,11 @@ test("administrative state survives an upgrade, including from a format 1 backup
   const program = join(projectRoot, "bin/cronosdb.js");
   execFileSync(process.execPath, [program, "restore", backup, restored], { stdio: "pipe" });
   for (const each of [path, restored]) {
-    const engine = await openWith(new SimulatedClock(statSync(backup).mtimeMs + 1000), each, {});
+    const engine = await openWithClock(
+      new SimulatedClock(statSync(backup).mtimeMs + 1000),
+      each,
+      {},
+    );
     await checkOperator(engine);
     await engine.close();
   }

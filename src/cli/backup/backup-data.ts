@@ -11,7 +11,7 @@
 import { systemCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { incompleteError } from "../../base/incomplete.ts";
-import { beginCopy, finishCopy, unfinishedLog } from "../../engine/backup/unfinished-copy.ts";
+import { beginCopy, finishCopy, unfinishedLogPath } from "../../engine/backup/unfinished-copy.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -75,8 +75,8 @@ async function copyData(
   try {
     await log.follow();
     const applied = await copyStore({ dataDir, to }, parts);
-    const last = await log.copy(unfinishedLog(to), applied);
-    await disk.syncDirectory(unfinishedLog(to));
+    const last = await log.copy(unfinishedLogPath(to), applied);
+    await disk.syncDirectory(unfinishedLogPath(to));
     return last;
   } finally {
     await log.close();

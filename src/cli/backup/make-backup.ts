@@ -15,7 +15,7 @@ import { withProgress } from "./progress.ts";
 import { remoteBackup } from "./remote-backup.ts";
 import { saveToFile, saveToStream } from "./save-backup.ts";
 import { restoreBackup } from "../../engine/backup/restore-backup.ts";
-import { furtherShards, isShardedNode } from "../../engine/layout/directories.ts";
+import { listNonMetaShards, isShardedNode } from "../../engine/layout/directories.ts";
 
 /** Copies a data directory; resolves with the last record in the copy. */
 export async function makeCopy(dataDir: string, to: string): Promise<number> {
@@ -26,7 +26,7 @@ export async function makeCopy(dataDir: string, to: string): Promise<number> {
     copyTree: copyLmdbTree,
     empty: emptyDirectory,
   };
-  const further = await furtherShards(parts.disk, dataDir);
+  const further = await listNonMetaShards(parts.disk, dataDir);
   if (further.length === 0 && !(await isShardedNode(parts.disk, dataDir))) {
     return backupData({ dataDir, to }, parts);
   }

@@ -1,7 +1,7 @@
 /** Restores or verifies backup files. */
 import { readBackups } from "../../engine/backup/read-backup.ts";
 import type { BackupSummary, NamedBackup } from "../../engine/backup/read-backup.ts";
-import { checkCovered, restoreBackup } from "../../engine/backup/restore-backup.ts";
+import { checkRestorableTime, restoreBackup } from "../../engine/backup/restore-backup.ts";
 import type { RestoreOptions } from "../../engine/backup/restore-backup.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
@@ -11,7 +11,7 @@ import { openBackup } from "./open-backup.ts";
 /** Verifies the backup files and checks that they cover the time `at`, without writing anything. */
 export async function checkFiles(paths: readonly string[], at?: number): Promise<BackupSummary> {
   const summary = await readBackups(await openAll(paths));
-  if (at !== undefined) checkCovered(at, summary);
+  if (at !== undefined) checkRestorableTime(at, summary);
   return summary;
 }
 

@@ -8,7 +8,7 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { nameRow } from "../../engine/open/row-names.ts";
+import { describeRowInView } from "../../engine/open/row-names.ts";
 import type { Log } from "../../log/log.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -57,7 +57,7 @@ export async function findRows(damaged: readonly DamagedRow[], log: Log): Promis
 export function repairRows(tx: Transaction, rows: KnownRows): RowRepairs {
   const names = new Map(
     Array.from(rows, ([key, known]) => {
-      return [key, capital(nameRow(tx, known?.source === "byte" ? known.key : key))];
+      return [key, capital(describeRowInView(tx, known?.source === "byte" ? known.key : key))];
     }),
   );
   const repaired: string[] = [];

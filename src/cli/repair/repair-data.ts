@@ -17,7 +17,7 @@ import { cutLog, planCut } from "../../log/segments/cut-log.ts";
 import type { LogCut } from "../../log/segments/cut-log.ts";
 import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
 import { acceptLogEnd, readLocalLogState } from "../../sharding/links/log-ends.ts";
-import { readIdentity, storedShards } from "../../engine/layout/rows.ts";
+import { readShardIdentity, storedShardCount } from "../../engine/layout/rows.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { findKeysFaults } from "../../models/keys/check-keys.ts";
 import { collectionIds } from "../../models/keys/collection-ids.ts";
@@ -183,7 +183,8 @@ class DataRepair implements RepairReport {
       const [by, index] = refused;
       this.lost.push(`Records after ${index}: this is an older copy than shard ${by} last saw`);
     }
-    const isOneOfSeveral = readIdentity(shard.tip) !== undefined || storedShards(shard.tip) > 1;
+    const isOneOfSeveral =
+      readShardIdentity(shard.tip) !== undefined || storedShardCount(shard.tip) > 1;
     if (this.#acceptLoss && (isOneOfSeveral || refused !== undefined)) {
       await shard.execute(acceptLogEnd);
     }

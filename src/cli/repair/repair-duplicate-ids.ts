@@ -7,10 +7,10 @@
 import { must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
-import { furtherShards, shardDirectory } from "../../engine/layout/directories.ts";
-import { storedShards } from "../../engine/layout/rows.ts";
-import { checkShardsThere } from "../../engine/open/own-directories.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
+import { listNonMetaShards, shardDirectory } from "../../engine/layout/directories.ts";
+import { storedShardCount } from "../../engine/layout/rows.ts";
+import { checkShardsExist } from "../../engine/open/own-directories.ts";
 import { BucketWriter, documentAt, idKeyOf } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { BucketCatalog, NAME_BYTES_MAX, newUuid } from "../../models/documents/catalog.ts";
@@ -29,7 +29,7 @@ const BATCH_DOCUMENTS = 32;
 
 /** Returns a line for each document that was set aside. */
 export async function repairDuplicateIds(dataDir: string, parts: RepairParts): Promise<string[]> {
-  if ((await furtherShards(parts.disk, dataDir)).length === 0) return [];
+  if ((await listNonMetaShards(parts.disk, dataDir)).length === 0) return [];
   return new DuplicatesRepair(dataDir, parts).run();
 }
 
@@ -49,7 +49,7 @@ class DuplicatesRepair {
       const { tip } = this.#shard(META_SHARD);
       const used = bucketsWithScatteredIds(tip).flatMap((bucket) => placementOf(bucket).shards);
       if (used.length === 0) return [];
-      await checkShardsThere(this.#parts.disk, this.#dataDir, storedShards(tip));
+      await checkShardsExist(this.#parts.disk, this.#dataDir, storedShardCount(tip));
       const others = [...new Set(used)].filter((shard) => shard !== META_SHARD);
       return this.#withShards(others, () => this.#setAllAside()).catch(withAdvice);
     });
@@ -73,7 +73,7 @@ class DuplicatesRepair {
     for (let at = 0; at < extras.length; at += BATCH_DOCUMENTS) {
       const batch = extras.slice(at, at + BATCH_DOCUMENTS);
       const moved = batch.map(({ duplicate, shard }) => this.#setAside(duplicate, shard));
-      lines.push(...(await allEnded(moved)));
+      lines.push(...(await allSettledOrThrow(moved)));
     }
     return lines;
   }

@@ -11,13 +11,13 @@ import { CronosError } from "../../base/errors.ts";
 import { holdersOf } from "../../cluster/assignment.ts";
 import { shardNumbers, META_SHARD } from "../../cluster/slot-map.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
-import { furtherShards, shardDirectory } from "../../engine/layout/directories.ts";
+import { listNonMetaShards, shardDirectory } from "../../engine/layout/directories.ts";
 import {
   identityKey,
-  mapKey,
-  placementIn,
-  readIdentity,
-  storedShards,
+  slotMapKey,
+  decodePlacement,
+  readShardIdentity,
+  storedShardCount,
 } from "../../engine/layout/rows.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
@@ -55,9 +55,9 @@ export async function repairNode(
  * shard.
  */
 async function refusePartial(dataDir: string, parts: RepairParts): Promise<void> {
-  const read = (base: BaseTree) => ({ plan: readShardPlan(base), count: storedShards(base) });
+  const read = (base: BaseTree) => ({ plan: readShardPlan(base), count: storedShardCount(base) });
   const { plan, count } = await readStore(dataDir, parts, read);
-  const present = await furtherShards(parts.disk, dataDir);
+  const present = await listNonMetaShards(parts.disk, dataDir);
   const missing = shardNumbers(count).flatMap((shard) => {
     const holders = holdersOf(plan, shard);
     return holders && !present.includes(shard) ? [`shards/${shard} (${holders.join(", ")})`] : [];
@@ -72,7 +72,7 @@ async function refusePartial(dataDir: string, parts: RepairParts): Promise<void>
 async function foreseeLoss(dataDir: string, parts: RepairParts): Promise<RepairReport[]> {
   const meta = await readStore(dataDir, parts, metaIn);
   const lost = [`Shard 0: ${behind(meta.index)}`];
-  for (const shard of await furtherShards(parts.disk, dataDir)) {
+  for (const shard of await listNonMetaShards(parts.disk, dataDir)) {
     const text = await readLocked(shardDirectory(dataDir, shard), parts, (base) => {
       return isUnheardOf(meta, shard, base) ? unheardOf : behind(base.appliedIndex);
     });
@@ -88,21 +88,21 @@ function behind(index: number): string {
 }
 
 function metaIn(base: BaseTree) {
-  const about = { database: databaseId(base), map: placementIn(base.get(mapKey)) };
-  return { ...about, count: storedShards(base), index: base.appliedIndex };
+  const about = { database: databaseId(base), map: decodePlacement(base.get(slotMapKey)) };
+  return { ...about, count: storedShardCount(base), index: base.appliedIndex };
 }
 
 function isUnheardOf(meta: ReturnType<typeof metaIn>, shard: number, view: ReadView): boolean {
-  if (meta.database === undefined) return readIdentity(view) !== undefined;
+  if (meta.database === undefined) return readShardIdentity(view) !== undefined;
   if (meta.map.shards.includes(shard)) return false;
-  return countAllKeys(view) > 0 || placementIn(view.get(mapKey)).version > meta.map.version;
+  return countAllKeys(view) > 0 || decodePlacement(view.get(slotMapKey)).version > meta.map.version;
 }
 
 async function repairFurther(dataDir: string, parts: RepairParts): Promise<RepairReport[]> {
   const { disk, clock } = parts;
   const meta = await readStore(dataDir, parts, metaIn);
   const reports: RepairReport[] = [];
-  const highest = Math.max(meta.count - 1, ...(await furtherShards(disk, dataDir)));
+  const highest = Math.max(meta.count - 1, ...(await listNonMetaShards(disk, dataDir)));
   for (let shard = META_SHARD + 1; shard <= highest; shard++) {
     const path = shardDirectory(dataDir, shard);
     await disk.makeDirectory(path);
@@ -116,7 +116,7 @@ async function repairFurther(dataDir: string, parts: RepairParts): Promise<Repai
       for (const parent of [dataDir, `${dataDir}/shards`]) await disk.syncDirectory(parent);
     }
     const amend = (tx: Transaction): void => {
-      if (meta.database === undefined || readIdentity(tx) !== undefined) return;
+      if (meta.database === undefined || readShardIdentity(tx) !== undefined) return;
       tx.put(identityKey, jsonValue({ database: meta.database, shard }));
     };
     reports.push(await repairShard({ dataDir, shard, amend }, parts));

@@ -1,9 +1,9 @@
 /** Resets a user's password in a stopped database, for `cronosdb reset-password`. */
 import { CronosError } from "../../base/errors.ts";
-import { everything } from "../../engine/auth/access.ts";
+import { unrestrictedUserState } from "../../engine/auth/access.ts";
 import type { AccessState } from "../../engine/auth/access.ts";
-import { binary } from "../../engine/auth/binary.ts";
-import { named } from "../../engine/auth/rules.ts";
+import { toBinaryString } from "../../engine/auth/binary.ts";
+import { suppliedPassword } from "../../engine/auth/rules.ts";
 import { defaultUser } from "../../engine/auth/users.ts";
 import { open } from "../../engine/open/open.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
@@ -40,7 +40,7 @@ export async function letIn(
   const { users } = engine;
   try {
     const password = asked ?? users.makePassword(DIGITS);
-    const name = binary(user);
+    const name = toBinaryString(user);
     if (name === defaultUser && users.default.access.state.hadPassword === true) {
       warn(
         "The last server on this directory had a password in its settings (CRONOS_REQUIREPASS). " +
@@ -49,11 +49,11 @@ export async function letIn(
     }
     const change = (before: AccessState | undefined): AccessState => {
       if (before === undefined) throw new CronosError("NOT_FOUND", `There is no user ${user}`);
-      const rules = name === defaultUser ? everything : {};
-      const passwords = [named(password).sha256];
+      const rules = name === defaultUser ? unrestrictedUserState : {};
+      const passwords = [suppliedPassword(password).sha256];
       return { ...before, ...rules, isOn: true, noPassword: false, passwords };
     };
-    await users.update(name, change, [named(password)]);
+    await users.update(name, change, [suppliedPassword(password)]);
     return password;
   } finally {
     await engine.close();
@@ -76,6 +76,6 @@ function checkedPassword(given: string): string {
   } catch {
     throw new CronosError("INVALID_ARGUMENT", "The password must be text in UTF-8");
   }
-  if (!/\p{Cc}/u.test(text) && text !== "") return binary(text);
+  if (!/\p{Cc}/u.test(text) && text !== "") return toBinaryString(text);
   throw new CronosError("INVALID_ARGUMENT", "The password must be text without control characters");
 }

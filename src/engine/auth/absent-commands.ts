@@ -6,7 +6,7 @@
  */
 
 /** The unimplemented commands, in lower case. Subcommands are written as `command|subcommand`. */
-export const absentCommands: ReadonlySet<string> = new Set(
+export const unimplementedCommands: ReadonlySet<string> = new Set(
   `
   bgrewriteaof
   cluster|addslots cluster|addslotsrange cluster|bumpepoch
@@ -54,23 +54,23 @@ const laterCommands: ReadonlySet<string> = new Set(
 );
 
 /** Redis categories, without the "@", that contain no implemented command. */
-export const absentCategories: ReadonlySet<string> = new Set(["geo"]);
+export const unimplementedCategories: ReadonlySet<string> = new Set(["geo"]);
 
 /**
  * Returns true if the rule names an unimplemented command or category, such as "-debug" or "+@geo".
  */
-export function isAbsent(rule: string): boolean {
+export function isNoOpRule(rule: string): boolean {
   const target = rule.slice(1);
-  if (target.startsWith("@")) return absentCategories.has(target.slice(1));
+  if (target.startsWith("@")) return unimplementedCategories.has(target.slice(1));
   // A Redis rule can also name a first argument, as in "+debug|object".
   const [command = ""] = target.split("|");
-  return absentCommands.has(target) || absentCommands.has(command);
+  return unimplementedCommands.has(target) || unimplementedCommands.has(command);
 }
 
 /**
  * Returns true if the rule has no effect, or had none in an earlier release. A user restricted only
  * by such rules was an administrator in that release and must remain one after an upgrade.
  */
-export function wasAbsent(rule: string): boolean {
-  return isAbsent(rule) || laterCommands.has(rule.slice(1));
+export function wasNoOpRule(rule: string): boolean {
+  return isNoOpRule(rule) || laterCommands.has(rule.slice(1));
 }

@@ -4,9 +4,9 @@ import type { Denial } from "./access-request.ts";
 
 const ENTRIES_DEFAULT = 128;
 /** The upper bound for `lengthMax`. It is needed because each denial searches all entries. */
-export const ENTRIES_LIMIT = 10_000;
+export const ACCESS_LOG_LENGTH_LIMIT = 10_000;
 /** Identical entries within this interval are merged into one. */
-const SAME_MS = 60_000;
+const MERGE_WINDOW_MS = 60_000;
 
 export interface AccessLogEntry {
   readonly reason: Denial["reason"] | "auth";
@@ -42,7 +42,7 @@ export class AccessLog {
         known.context === entry.context &&
         known.object === entry.object &&
         known.user === entry.user &&
-        entry.at - known.at < SAME_MS
+        entry.at - known.at < MERGE_WINDOW_MS
       );
     });
     const [known] = same < 0 ? [] : this.#entries.splice(same, 1);

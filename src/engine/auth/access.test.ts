@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Access, newUser } from "./access.ts";
+import { Access, newUserState } from "./access.ts";
 import type { AccessRequest } from "./access-request.ts";
-import { exclusiveRequest } from "./exclusive-request.ts";
+import { beginExclusiveRequest } from "./exclusive-request.ts";
 import { applyRule, joinSelectors } from "./rules.ts";
 
 const names = {
@@ -12,7 +12,7 @@ const names = {
 
 function stateOf(rules: string) {
   const joined = joinSelectors(rules.split(" "));
-  return joined.reduce((state, rule) => applyRule(state, rule, names), newUser);
+  return joined.reduce((state, rule) => applyRule(state, rule, names), newUserState);
 }
 
 const get: AccessRequest = {
@@ -110,7 +110,9 @@ test("Access.denial: a single rule set must allow the whole request", () => {
 test("Access.denial: the set that allows BEGIN EXCLUSIVE must allow BEGIN", () => {
   const isAllowed = (...selectors: readonly (readonly string[])[]): boolean => {
     const sets = selectors.map((commands) => ({ commands, keys: [], channels: [] }));
-    return new Access({ ...newUser, selectors: sets }).denial(exclusiveRequest) === undefined;
+    return (
+      new Access({ ...newUserState, selectors: sets }).denial(beginExclusiveRequest) === undefined
+    );
   };
   assert.equal(isAllowed(["+begin"], ["+@dangerous"]), false);
   assert.equal(isAllowed(["+begin", "+@dangerous"]), true);

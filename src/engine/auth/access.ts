@@ -22,22 +22,22 @@ import { globMatches, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
 import { basePath } from "../../models/namespaces/databases.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
-import { isAbsent, wasAbsent } from "./absent-commands.ts";
+import { isNoOpRule, wasNoOpRule } from "./absent-commands.ts";
 import type { AccessRequest, Denial, RequestedCommand } from "./access-request.ts";
-import { covers } from "./key-range.ts";
+import { rangeCovers } from "./key-range.ts";
 import type { KeyRange } from "./key-range.ts";
 import type { KeyUse } from "./key-use.ts";
-import { isSameRole, RoleRights } from "./roles.ts";
+import { isSameRole, RolePermissions } from "./roles.ts";
 import type { Role } from "./roles.ts";
 import { RuleSet } from "./rule-set.ts";
-import type { Obstacle, Rules } from "./rule-set.ts";
-import type { StoredKeys } from "./scram-keys.ts";
+import type { RuleSetDenial, AclRules } from "./rule-set.ts";
+import type { StoredScramKeys } from "./scram-keys.ts";
 
 /** A privilege on one time-series database. */
 export type SeriesPrivilege = "READ" | "WRITE" | "ALL PRIVILEGES";
 
 /** A user's permissions on time series. They are set by GRANT, not by ACL rules. */
-export interface SeriesRights {
+export interface SeriesPermissions {
   /** True if the user has all privileges on all databases. */
   readonly isAdmin: boolean;
   /** Privileges keyed by database id in decimal. REVOKE leaves the value "NO PRIVILEGES". */
@@ -45,7 +45,7 @@ export interface SeriesRights {
 }
 
 /** The stored state of a user. */
-export interface AccessState extends Rules {
+export interface AccessState extends AclRules {
   readonly isOn: boolean;
   /** If true, any password is accepted. */
   readonly noPassword: boolean;
@@ -55,9 +55,9 @@ export interface AccessState extends Rules {
    */
   readonly passwords: readonly string[];
   /** The SCRAM keys that authenticate MongoDB clients, if any (see scram-keys.ts). */
-  readonly scram?: StoredKeys;
+  readonly scram?: StoredScramKeys;
   /** Additional rule sets. The field is omitted if the user has no selectors. */
-  readonly selectors?: readonly Rules[];
+  readonly selectors?: readonly AclRules[];
   /** The user's MongoDB roles. The field is omitted if the user has no roles. */
   readonly roles?: readonly Role[];
   readonly namespaces: readonly string[];
@@ -66,10 +66,10 @@ export interface AccessState extends Rules {
   /** Set on the default user if the server that ran last had a password configured for it. */
   readonly hadPassword?: boolean;
   /** Permissions on time series. If omitted, only an unrestricted user can access time series. */
-  readonly series?: SeriesRights;
+  readonly series?: SeriesPermissions;
 }
 
-export const newUser: AccessState = Object.freeze({
+export const newUserState: AccessState = Object.freeze({
   isOn: false,
   noPassword: false,
   passwords: [],
@@ -80,7 +80,7 @@ export const newUser: AccessState = Object.freeze({
 });
 
 /** The initial state of the default user: all permissions and no password. */
-export const everything: AccessState = Object.freeze({
+export const unrestrictedUserState: AccessState = Object.freeze({
   isOn: true,
   noPassword: true,
   passwords: [],
@@ -99,20 +99,20 @@ export class Access {
   readonly isUnrestricted: boolean;
   /**
    * True if the user is restricted at most by rules that had no effect in earlier releases. See
-   * wasAbsent().
+   * wasNoOpRule().
    */
   readonly isAdministrator: boolean;
-  readonly roles: RoleRights;
+  readonly roles: RolePermissions;
   /** The user's root rules, followed by the selectors. */
   readonly #sets: readonly RuleSet[];
 
   constructor(state: AccessState) {
     this.state = state;
     this.#sets = ruleSetsOf(state).map((rules) => new RuleSet(rules));
-    this.roles = new RoleRights(state.roles ?? []);
+    this.roles = new RolePermissions(state.roles ?? []);
     const everywhere = state.namespaces.includes("*") ? this.#sets : [];
-    this.isUnrestricted = everywhere.some((set) => set.allowsAll(isAbsent));
-    this.isAdministrator = everywhere.some((set) => set.allowsAll(wasAbsent));
+    this.isUnrestricted = everywhere.some((set) => set.allowsAll(isNoOpRule));
+    this.isAdministrator = everywhere.some((set) => set.allowsAll(wasNoOpRule));
   }
 
   /**
@@ -129,7 +129,7 @@ export class Access {
     if (sets.length === 0) return { reason: "command", object: command };
     const elsewhere = this.#namespaceDenial(request);
     if (elsewhere !== undefined) return elsewhere;
-    let furthest: Obstacle | undefined;
+    let furthest: RuleSetDenial | undefined;
     for (const set of sets) {
       const obstacle = set.obstacle(request);
       if (obstacle === undefined) return undefined;
@@ -180,7 +180,7 @@ export class Access {
     const alone = { begin: key, end: `${key}\0` };
     const around = this.#setsFor(command)
       .flatMap((set) => set.rangesFor({ reads: true, writes: false }))
-      .filter((each) => covers(each, alone));
+      .filter((each) => rangeCovers(each, alone));
     return around.toSorted((a, b) => a.begin.length - b.begin.length)[0] ?? alone;
   }
 
@@ -206,7 +206,7 @@ export class Access {
 }
 
 /** Returns the user's root rules, followed by the selectors. */
-export function ruleSetsOf(state: AccessState): readonly Rules[] {
+export function ruleSetsOf(state: AccessState): readonly AclRules[] {
   return [state, ...(state.selectors ?? [])];
 }
 

@@ -2,36 +2,40 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { CronosError } from "../../base/errors.ts";
-import { ChangeLog, CHANGES_MAX, REPEATS_MAX } from "./change-log.ts";
+import { AuditLog, AUDIT_ENTRIES_MAX, AUDIT_REPEATS_MAX } from "./change-log.ts";
 
-const all = (log: ChangeLog) => log.list(() => true, { limit: Infinity });
+const all = (log: AuditLog) => log.list(() => true, { limit: Infinity });
 const entry = { operation: "paused the topic" };
 
 test("the newest entries are kept, both in memory and in storage", async () => {
   const { shard, clock } = await openTestShard({ memtableBytesMax: 64 * 1024 * 1024 });
-  const log = new ChangeLog(shard, clock);
+  const log = new AuditLog(shard, clock);
   assert.deepEqual(await all(log), []);
   const actor = { name: "ann", isAtConsole: true };
-  await Promise.all(Array.from({ length: CHANGES_MAX + 150 }, () => log.note(actor, entry)));
+  await Promise.all(Array.from({ length: AUDIT_ENTRIES_MAX + 150 }, () => log.note(actor, entry)));
   const kept = await all(log);
-  assert.deepEqual([kept[0]?.number, kept.length], [CHANGES_MAX + 150, CHANGES_MAX - 49]);
-  assert.equal(JSON.stringify(await all(new ChangeLog(shard, clock))), JSON.stringify(kept));
+  assert.deepEqual(
+    [kept[0]?.number, kept.length],
+    [AUDIT_ENTRIES_MAX + 150, AUDIT_ENTRIES_MAX - 49],
+  );
+  assert.equal(JSON.stringify(await all(new AuditLog(shard, clock))), JSON.stringify(kept));
 });
 
 test("a program that repeats an operation does not evict the other entries", async () => {
   const { shard, clock } = await openTestShard();
-  const log = new ChangeLog(shard, clock);
-  for (let count = 0; count < 2 * REPEATS_MAX; count++) await log.note({ name: "app" }, entry);
+  const log = new AuditLog(shard, clock);
+  for (let count = 0; count < 2 * AUDIT_REPEATS_MAX; count++)
+    await log.note({ name: "app" }, entry);
   await log.note({ name: "ann" }, entry);
   await log.note({ name: "app" }, { operation: "deleted the topic" });
   await clock.advance(60_000);
   await log.note({ name: "app" }, entry);
-  assert.equal((await all(log)).length, REPEATS_MAX + 3);
+  assert.equal((await all(log)).length, AUDIT_REPEATS_MAX + 3);
 });
 
 test("an entry that cannot be written causes no error and is not listed", async () => {
   const { shard, clock, log: disk } = await openTestShard();
-  const log = new ChangeLog(shard, clock);
+  const log = new AuditLog(shard, clock);
   assert.deepEqual(await all(log), []);
   disk.failNext(new CronosError("IO", "Broken"));
   await log.note({ name: "ann" }, entry);

@@ -2,7 +2,7 @@
  * The audit log, which records the most recent changes that operators made over any protocol.
  *
  *   row key               value
- *   "O" 2, number u48     JSON of Change
+ *   "O" 2, number u48     JSON of AuditRecord
  *
  * An entry is written after the change, in a separate transaction. Applications call some of the
  * audited operations constantly, so repeats are rate-limited to keep them from evicting other
@@ -16,14 +16,14 @@ import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 
 const prefix: Key = "O\x02";
-export const CHANGES_MAX = 10_000;
+export const AUDIT_ENTRIES_MAX = 10_000;
 /** Old entries are deleted in batches of this size. */
 const TRIM_STEP = 100;
 /**
  * The maximum number of entries per user and operation within REPEATS_MS. Changes made in the
  * console are exempt.
  */
-export const REPEATS_MAX = 20;
+export const AUDIT_REPEATS_MAX = 20;
 const REPEATS_MS = 60_000;
 const TEXT_CHARACTERS_MAX = 500;
 const IDS_MAX = 10;
@@ -47,25 +47,25 @@ export interface Actor {
   readonly isAtConsole?: boolean;
 }
 
-export interface Change extends AuditEntry {
+export interface AuditRecord extends AuditEntry {
   /** A sequence number that increases with each entry. */
   readonly number: number;
   readonly time: number;
   readonly user: string;
 }
 
-export class ChangeLog {
+export class AuditLog {
   readonly #shard: Shard;
   readonly #clock: Pick<Clock, "now">;
   /** A cache of all entries, including those not yet durable, oldest first. list() fills it. */
-  #known: Change[] | undefined;
+  #cached: AuditRecord[] | undefined;
   readonly #repeats = new Map<string, number>();
   #repeatsSince = 0;
 
   constructor(shard: Shard, clock: Pick<Clock, "now">) {
     this.#shard = shard;
     this.#clock = clock;
-    shard.attach({ rebuild: () => void (this.#known = undefined) });
+    shard.attach({ rebuild: () => void (this.#cached = undefined) });
   }
 
   /**
@@ -75,8 +75,8 @@ export class ChangeLog {
   async note(actor: Actor, entry: AuditEntry): Promise<void> {
     if (actor.isAtConsole !== true && this.#isRepeated(`${actor.name} ${entry.operation}`)) return;
     const user = Buffer.from(actor.name, "latin1").toString("utf8");
-    const ids = entry.ids?.slice(0, IDS_MAX).map(cut);
-    const noted = { ...entry, ids, detail: entry.detail && cut(entry.detail), user };
+    const ids = entry.ids?.slice(0, IDS_MAX).map(truncate);
+    const noted = { ...entry, ids, detail: entry.detail && truncate(entry.detail), user };
     // The write is deferred because the caller may be running inside a shard hook.
     const written = Promise.resolve().then(() => this.#shard.execute((tx) => this.#add(tx, noted)));
     await written.catch(() => undefined);
@@ -87,21 +87,21 @@ export class ChangeLog {
    * first.
    */
   async list(
-    isWanted: (change: Change) => boolean,
+    isWanted: (change: AuditRecord) => boolean,
     { limit, before = Infinity }: { readonly limit: number; readonly before?: number | undefined },
-  ): Promise<readonly Change[]> {
-    this.#known ??= Array.from(this.#shard.tip.range(prefix, end), ([, value]) => {
-      return readJson<Change>(value);
+  ): Promise<readonly AuditRecord[]> {
+    this.#cached ??= Array.from(this.#shard.tip.range(prefix, end), ([, value]) => {
+      return readJson<AuditRecord>(value);
     });
-    const found: Change[] = [];
-    for (const change of this.#known.toReversed()) {
+    const found: AuditRecord[] = [];
+    for (const change of this.#cached.toReversed()) {
       if (change.number < before && isWanted(change) && found.push(change) === limit) break;
     }
     await this.#shard.tipDurable();
     return found;
   }
 
-  #add(tx: Transaction, noted: Omit<Change, "number" | "time">): void {
+  #add(tx: Transaction, noted: Omit<AuditRecord, "number" | "time">): void {
     const [last] = tx.range(prefix, end, { reverse: true, limit: 1 });
     const number = last === undefined ? 1 : readKeyU48(last[0], prefix.length) + 1;
     const change = { ...noted, number, time: this.#clock.now() };
@@ -109,11 +109,11 @@ export class ChangeLog {
     // Reserved space is used so that operator actions are audited even on a full disk.
     tx.useReserve(value.length + 64);
     tx.put(prefix + keyU48(number), value);
-    const oldest = number % TRIM_STEP === 0 ? number - CHANGES_MAX + TRIM_STEP : 0;
+    const oldest = number % TRIM_STEP === 0 ? number - AUDIT_ENTRIES_MAX + TRIM_STEP : 0;
     if (oldest > 0) tx.deleteRange(prefix, prefix + keyU48(oldest));
     tx.onApplied(() => {
-      this.#known?.push(change);
-      if (oldest > 0) this.#known = this.#known?.filter((each) => each.number >= oldest);
+      this.#cached?.push(change);
+      if (oldest > 0) this.#cached = this.#cached?.filter((each) => each.number >= oldest);
     });
   }
 
@@ -125,13 +125,13 @@ export class ChangeLog {
     }
     const count = (this.#repeats.get(key) ?? 0) + 1;
     this.#repeats.set(key, count);
-    return count > REPEATS_MAX;
+    return count > AUDIT_REPEATS_MAX;
   }
 }
 
 const end = keyAfterPrefix(prefix);
 
-function cut(text: string): string {
+function truncate(text: string): string {
   if (text.length <= TEXT_CHARACTERS_MAX) return text;
   return `${text.slice(0, TEXT_CHARACTERS_MAX).toWellFormed()}…`;
 }

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { globMatches } from "../../base/glob.ts";
-import { exampleOf } from "./example-names.ts";
+import { exampleMatching } from "./example-names.ts";
 
-test("exampleOf() matches its pattern", () => {
+test("exampleMatching() matches its pattern", () => {
   const patterns = ["*", "a:*", "?b?", "[a-c]1", "[^x]*", "\\*a", "[\\]]", "a[bc", "", "a\\"];
-  for (const pattern of patterns) assert.ok(globMatches(pattern, exampleOf(pattern)), pattern);
+  for (const pattern of patterns)
+    assert.ok(globMatches(pattern, exampleMatching(pattern)), pattern);
 });

@@ -12,14 +12,16 @@ const EXAMPLES_MAX = 64;
  * Returns binary strings: for each rule set, one name per key access mode and one channel name. The
  * result is never empty.
  */
-export function exampleNames({ state }: Access): readonly string[] {
+export function samplePermittedNames({ state }: Access): readonly string[] {
   const patterns = ruleSetsOf(state).flatMap(({ keys, channels }) => [
     keys.find(({ read, write }) => read && write)?.pattern,
     keys.find(({ read, write }) => read && !write)?.pattern,
     keys.find(({ read, write }) => !read && write)?.pattern,
     channels[0],
   ]);
-  const names = patterns.flatMap((pattern) => (pattern === undefined ? [] : [exampleOf(pattern)]));
+  const names = patterns.flatMap((pattern) =>
+    pattern === undefined ? [] : [exampleMatching(pattern)],
+  );
   return [...new Set([...names, "x"])].slice(0, EXAMPLES_MAX);
 }
 
@@ -27,7 +29,7 @@ export function exampleNames({ state }: Access): readonly string[] {
 const characters = Array.from({ length: 256 }, (_, at) => String.fromCharCode((at + 120) % 256));
 
 /** Returns a string that matches the glob pattern, if such a string exists. */
-export function exampleOf(pattern: string): string {
+export function exampleMatching(pattern: string): string {
   return pattern.replaceAll(/\\[^]|\[(?:\\[^]|[^\]])*\]?|[*?]/g, (part) => {
     return characters.find((character) => globMatches(part, character)) ?? "";
   });

@@ -7,7 +7,7 @@ import { commandRequest } from "./access-request.ts";
 
 export const beginRequest = commandRequest("begin", ["transaction", "fast"]);
 
-export const exclusiveRequest: AccessRequest = {
+export const beginExclusiveRequest: AccessRequest = {
   ...beginRequest,
   command: "begin|exclusive",
   categories: ["dangerous"],

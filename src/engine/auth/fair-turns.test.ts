@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { FairTurns } from "./fair-turns.ts";
+import { FairTaskQueue } from "./fair-turns.ts";
 
-test("FairTurns alternates between owners", async () => {
-  const turns = new FairTurns(1);
+test("FairTaskQueue alternates between owners", async () => {
+  const turns = new FairTaskQueue(1);
   const done: string[] = [];
   let running = 0;
   const add = (name: string): Promise<void> => {
@@ -20,8 +20,8 @@ test("FairTurns alternates between owners", async () => {
   assert.equal(done.at(-1), "c1");
 });
 
-test("FairTurns runs tasks up to its concurrency limit", async () => {
-  const turns = new FairTurns(2);
+test("FairTaskQueue runs tasks up to its concurrency limit", async () => {
+  const turns = new FairTaskQueue(2);
   let running = 0;
   let most = 0;
   const task = async (): Promise<void> => {
@@ -35,8 +35,8 @@ test("FairTurns runs tasks up to its concurrency limit", async () => {
   assert.deepEqual([running, most], [0, 2]);
 });
 
-test("FairTurns propagates failures and rejects a task when the owner's queue is full", async () => {
-  const turns = new FairTurns(1);
+test("FairTaskQueue propagates failures and rejects a task when the owner's queue is full", async () => {
+  const turns = new FairTaskQueue(1);
   await assert.rejects(
     turns.run("a", () => Promise.reject(new Error("broken"))),
     /broken/,

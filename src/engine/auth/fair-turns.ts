@@ -10,7 +10,7 @@ const WAITING_MAX = 1000;
 
 type Task = () => Promise<void>;
 
-export class FairTurns {
+export class FairTaskQueue {
   readonly #concurrentMax: number;
   /** The queued tasks of each owner. The map's order is the round-robin order. */
   readonly #waiting = new Map<string, Fifo<Task>>();

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { covers, rangeHint, rangeOfPattern, shownRange } from "./key-range.ts";
+import { rangeCovers, rangeHint, rangeOfPattern, formatKeyRange } from "./key-range.ts";
 
 const patterns: readonly (readonly [pattern: string, range: object | undefined])[] = [
   ["*", { begin: "", end: undefined }],
@@ -35,12 +35,12 @@ test("covers: the outer range must contain the whole inner range", () => {
     [{}, false],
   ] as const;
   for (const [inner, isCovered] of rows) {
-    assert.equal(covers(outer, inner), isCovered, JSON.stringify(inner));
-    assert.equal(covers({}, inner), true);
+    assert.equal(rangeCovers(outer, inner), isCovered, JSON.stringify(inner));
+    assert.equal(rangeCovers({}, inner), true);
   }
 });
 
-test("rangeHint and shownRange describe the allowed and the requested range", () => {
+test("rangeHint and formatKeyRange describe the allowed and the requested range", () => {
   const allowed = ["b*", "team:*", "x*", "\xff*"].flatMap((each) => rangeOfPattern(each) ?? []);
   assert.equal(rangeHint([]), "a range needs a pattern of the form prefix*");
   assert.equal(
@@ -48,6 +48,6 @@ test("rangeHint and shownRange describe the allowed and the requested range", ()
     "a range must be within b* (from b to before c) or team:* (from team: to before team;) or " +
       "x* (from x to before y) …",
   );
-  assert.equal(shownRange({ begin: "a", end: "b\0" }), "a..b");
-  assert.equal(shownRange({}), "*..*");
+  assert.equal(formatKeyRange({ begin: "a", end: "b\0" }), "a..b");
+  assert.equal(formatKeyRange({}), "*..*");
 });

@@ -28,7 +28,7 @@ export function rangeOfPattern(pattern: string): PrefixRange | undefined {
 }
 
 /** Returns true if `outer` contains every key of `inner`. */
-export function covers(outer: KeyRange, inner: KeyRange): boolean {
+export function rangeCovers(outer: KeyRange, inner: KeyRange): boolean {
   if ((inner.begin ?? "") < (outer.begin ?? "")) return false;
   return outer.end === undefined || (inner.end !== undefined && inner.end <= outer.end);
 }
@@ -43,6 +43,6 @@ export function rangeHint(allowed: readonly PrefixRange[]): string {
 }
 
 /** Formats a range for error messages and ACL LOG. */
-export function shownRange({ begin, end }: KeyRange): string {
+export function formatKeyRange({ begin, end }: KeyRange): string {
   return `${begin ?? "*"}..${end?.replace(/\0$/, "") ?? "*"}`;
 }

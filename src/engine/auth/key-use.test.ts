@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyUses } from "./key-use.ts";
-import type { UsingCommand } from "./key-use.ts";
+import type { KeyAccessCommand } from "./key-use.ts";
 
 /** The result shows the read (R) and write (W) access to each of three keys. */
-const commands: readonly (readonly [command: UsingCommand, uses: string])[] = [
+const commands: readonly (readonly [command: KeyAccessCommand, uses: string])[] = [
   [{ name: "mget", writes: false }, "R R R"],
   [{ name: "del", writes: true }, "W W W"],
   [{ name: "set", writes: true }, "W W W"],

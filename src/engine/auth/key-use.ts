@@ -12,7 +12,7 @@ export interface KeyUse {
 }
 
 /** A command's ACL name ("get", "memory|usage") and the options that affect its key access. */
-export interface UsingCommand {
+export interface KeyAccessCommand {
   readonly name: string;
   /** True if the command can modify keys. */
   readonly writes: boolean;
@@ -23,7 +23,7 @@ export interface UsingCommand {
 }
 
 /** Write commands that also return the old or new value. */
-const tellingWrites: ReadonlySet<string> = new Set(
+const readWriteCommands: ReadonlySet<string> = new Set(
   (
     "spop zincrby zpopmin zpopmax bzpopmin bzpopmax zmpop bzmpop " +
     "lpop rpop blpop brpop lmpop blmpop " +
@@ -33,7 +33,7 @@ const tellingWrites: ReadonlySet<string> = new Set(
 );
 
 /** Commands that return only metadata about a key. A matching pattern of any mode allows them. */
-const describing: ReadonlySet<string> = new Set(
+const metadataCommands: ReadonlySet<string> = new Set(
   (
     "exists type touch watch strlen hlen hstrlen hexists llen xlen memory|usage " +
     "scard sismember zcard " +
@@ -48,7 +48,7 @@ const neither: Use = { reads: false, writes: false };
 const both: Use = { reads: true, writes: true };
 
 /** Commands whose key access depends on the key's position or differs from the command's flags. */
-const byPlace: ReadonlyMap<string, readonly [first: Use, others: Use]> = new Map([
+const useByPosition: ReadonlyMap<string, readonly [first: Use, others: Use]> = new Map([
   ["smove", [both, write]],
   ["sinterstore", [write, read]],
   ["sunionstore", [write, read]],
@@ -69,18 +69,18 @@ const byPlace: ReadonlyMap<string, readonly [first: Use, others: Use]> = new Map
   ["bitop", [write, read]],
 ]);
 
-export function keyUses(command: UsingCommand, keys: readonly Key[]): readonly KeyUse[] {
+export function keyUses(command: KeyAccessCommand, keys: readonly Key[]): readonly KeyUse[] {
   if (command.name === "sort") {
     return keys.map((key, at) => ({ key, ...(at > 0 && at === keys.length - 1 ? write : read) }));
   }
   const same = usualUse(command);
-  const [first, others] = byPlace.get(command.name) ?? [same, same];
+  const [first, others] = useByPosition.get(command.name) ?? [same, same];
   return keys.map((key, at) => ({ key, ...(at === 0 ? first : others) }));
 }
 
-function usualUse({ name, writes, getsOld = false, getsOnly = false }: UsingCommand): Use {
-  if (describing.has(name)) return neither;
+function usualUse({ name, writes, getsOld = false, getsOnly = false }: KeyAccessCommand): Use {
+  if (metadataCommands.has(name)) return neither;
   if (name === "eval" || name === "evalsha" || name === "fcall") return both;
   if (!writes || getsOnly) return read;
-  return getsOld || tellingWrites.has(name) ? both : write;
+  return getsOld || readWriteCommands.has(name) ? both : write;
 }

@@ -6,7 +6,7 @@
 import { commandRequest } from "./access-request.ts";
 import type { AccessRequest } from "./access-request.ts";
 
-export function libraryRequest(command: string): AccessRequest {
+export function functionLibraryRequest(command: string): AccessRequest {
   const allData = { ranges: [{}], reads: true, writes: true, inOne: "EVAL" };
   return { ...commandRequest(command, ["admin", "dangerous"]), ...allData };
 }

@@ -4,7 +4,7 @@ import { openTestShard } from "../../../test/support/test-shard.ts";
 import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import { RealRandom } from "../../ports/real-random.ts";
-import { LOGIN_MS, loginPrefix, LOGINS_OF_USER_MAX } from "./logins.ts";
+import { LOGIN_TTL_MS, loginPrefix, LOGINS_PER_USER_MAX } from "./logins.ts";
 import { Users } from "./users.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
@@ -24,7 +24,7 @@ test("a login survives a restart until it expires, and its token is not stored",
   const stored = rows().map(([key, value]) => key + String(Buffer.from(value)));
   assert.ok(!String(stored).includes(token.split(".")[1] ?? ""));
   const { logins } = start();
-  await clock.advance(LOGIN_MS - 1);
+  await clock.advance(LOGIN_TTL_MS - 1);
   assert.equal(logins.find(token)?.user, "ann");
   assert.equal(logins.find(`${token}x`), undefined);
   await clock.advance(1);
@@ -70,8 +70,8 @@ test("a user's oldest logins are evicted by new ones", async () => {
   const other = await users.logins.begin("default", undefined);
   const first = await users.logins.begin("ann", undefined);
   await clock.advance(1);
-  for (let count = 0; count < LOGINS_OF_USER_MAX; count++) await users.logins.begin("ann", "x");
-  assert.equal(rows().length, LOGINS_OF_USER_MAX + 1);
+  for (let count = 0; count < LOGINS_PER_USER_MAX; count++) await users.logins.begin("ann", "x");
+  assert.equal(rows().length, LOGINS_PER_USER_MAX + 1);
   assert.equal(users.logins.find(first.token), undefined);
   assert.notEqual(users.logins.find(other.token), undefined);
 });

@@ -21,9 +21,9 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { AccessState } from "./access.ts";
 
 export const loginPrefix: Key = "O\x01";
-export const LOGIN_MS = 24 * 3_600_000;
+export const LOGIN_TTL_MS = 24 * 3_600_000;
 /** The limits on logins per user and in total. The oldest logins are evicted first. */
-export const LOGINS_OF_USER_MAX = 100;
+export const LOGINS_PER_USER_MAX = 100;
 const LOGINS_MAX = 5_000;
 const SECRET_BYTES = 32;
 /**
@@ -70,8 +70,8 @@ export class Logins {
     const parts = [Buffer.from(user, "latin1"), Buffer.from(random.bytes(SECRET_BYTES))];
     const token = parts.map((bytes) => bytes.toString("base64url")).join(".");
     const stamp = stampOf(token, passwordsOf(user) ?? "");
-    const login = { user, expiresAt: clock.now() + LOGIN_MS, origin };
-    const ended = this.#surplus(user).map((key) => [key, undefined] as const);
+    const login = { user, expiresAt: clock.now() + LOGIN_TTL_MS, origin };
+    const ended = this.#keysToEvict(user).map((key) => [key, undefined] as const);
     await this.#write([...ended, [keyOf(token), { ...login, stamp }]]);
     return { ...login, token };
   }
@@ -102,14 +102,14 @@ export class Logins {
   /**
    * Returns the keys of logins that have expired or must be evicted before `user` logs in again.
    */
-  #surplus(user: string): readonly Key[] {
+  #keysToEvict(user: string): readonly Key[] {
     const now = this.#parts.clock.now();
     const newestFirst = this.#all().sort(([, a], [, b]) => b.expiresAt - a.expiresAt);
     let own = 1;
     let all = 1;
     const surplus = newestFirst.filter(([, row]) => {
       if (row.expiresAt <= now) return true;
-      return (row.user === user && ++own > LOGINS_OF_USER_MAX) || ++all > LOGINS_MAX;
+      return (row.user === user && ++own > LOGINS_PER_USER_MAX) || ++all > LOGINS_MAX;
     });
     return surplus.map(([key]) => key);
   }
@@ -156,7 +156,7 @@ const loginsEnd = keyAfterPrefix(loginPrefix);
 /**
  * Returns true if the two states differ in their passwords or in whether a password is required.
  */
-export function hasOtherPasswords(a: AccessState, b: AccessState): boolean {
+export function passwordsDiffer(a: AccessState, b: AccessState): boolean {
   return a.noPassword !== b.noPassword || String(a.passwords) !== String(b.passwords);
 }
 

@@ -1,23 +1,23 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Access, newUser } from "./access.ts";
-import { consumerRequests } from "../operations/guarded-events.ts";
-import { hasLost, keepsAll } from "./lost-rights.ts";
+import { Access, newUserState } from "./access.ts";
+import { consumerAccessRequests } from "../operations/guarded-events.ts";
+import { hasLostPermission, keepsAllPermissions } from "./lost-rights.ts";
 import { applyRule, joinSelectors } from "./rules.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
 function change(before: string, more: string) {
-  const apply = (state: typeof newUser, rules: string): typeof newUser => {
+  const apply = (state: typeof newUserState, rules: string): typeof newUserState => {
     const joined = joinSelectors(rules.split(" "));
     return joined.reduce((each, rule) => applyRule(each, rule, names), state);
   };
-  const old = apply(newUser, before);
+  const old = apply(newUserState, before);
   const access = new Access(apply(old, more));
   return { account: { name: "bob", access, refused: () => {} }, isDeleted: false, before: old };
 }
 
-test("keepsAll(): granting permissions revokes nothing", () => {
+test("keepsAllPermissions(): granting permissions revokes nothing", () => {
   const cases: readonly (readonly [string, string, boolean])[] = [
     ["+get ~a", "+set ~b >x", true],
     ["+get ~a", "-get", false],
@@ -34,17 +34,20 @@ test("keepsAll(): granting permissions revokes nothing", () => {
     ["(+get ~a)", "resetnamespaces", false],
   ];
   for (const [before, more, keeps] of cases) {
-    assert.equal(keepsAll(change(before, more)), keeps, `${before}: ${more}`);
+    assert.equal(keepsAllPermissions(change(before, more)), keeps, `${before}: ${more}`);
   }
 });
 
-test("hasLost() considers only requests that were allowed before", () => {
-  const needs = consumerRequests("jobs", "global");
-  assert.equal(hasLost(change("+@event ~jobs", "-event.publish"), needs), false);
-  assert.equal(hasLost(change("+@event ~jobs", "-event.ack"), needs), true);
-  assert.equal(hasLost(change("+@event ~jobs", "resetkeys ~other"), needs), true);
-  assert.equal(hasLost(change("+event.subscribe ~jobs", "-event.ack"), needs), false);
-  assert.equal(hasLost(change("(+@event ~jobs)", "clearselectors"), needs), true);
-  assert.equal(hasLost(change("+@event ~jobs (+@event ~jobs)", "-@all"), needs), false);
-  assert.equal(hasLost(change("+@event ~jobs", "-event.ack (+event.ack ~other)"), needs), true);
+test("hasLostPermission() considers only requests that were allowed before", () => {
+  const needs = consumerAccessRequests("jobs", "global");
+  assert.equal(hasLostPermission(change("+@event ~jobs", "-event.publish"), needs), false);
+  assert.equal(hasLostPermission(change("+@event ~jobs", "-event.ack"), needs), true);
+  assert.equal(hasLostPermission(change("+@event ~jobs", "resetkeys ~other"), needs), true);
+  assert.equal(hasLostPermission(change("+event.subscribe ~jobs", "-event.ack"), needs), false);
+  assert.equal(hasLostPermission(change("(+@event ~jobs)", "clearselectors"), needs), true);
+  assert.equal(hasLostPermission(change("+@event ~jobs (+@event ~jobs)", "-@all"), needs), false);
+  assert.equal(
+    hasLostPermission(change("+@event ~jobs", "-event.ack (+event.ack ~other)"), needs),
+    true,
+  );
 });

@@ -5,11 +5,11 @@
 import type { AccessRequest } from "./access-request.ts";
 import { Access, ruleSetsOf } from "./access.ts";
 import { isSameRole } from "./roles.ts";
-import type { Rules } from "./rule-set.ts";
+import type { AclRules } from "./rule-set.ts";
 import type { UserChange } from "./users.ts";
 
 /** Returns true if any of the requests was allowed before the change and is denied now. */
-export function hasLost(
+export function hasLostPermission(
   { account, before }: UserChange,
   requests: readonly AccessRequest[],
 ): boolean {
@@ -23,7 +23,7 @@ export function hasLost(
  * Returns true if the change certainly revoked nothing. Command rules are compared as text, so the
  * result can be false even though no permission was lost.
  */
-export function keepsAll({ account: { access }, before }: UserChange): boolean {
+export function keepsAllPermissions({ account: { access }, before }: UserChange): boolean {
   if (access.isUnrestricted) return true;
   const sets = ruleSetsOf(access.state);
   const { roles = [] } = access.state;
@@ -34,7 +34,7 @@ export function keepsAll({ account: { access }, before }: UserChange): boolean {
   );
 }
 
-function includes({ commands, keys, channels }: Rules, before: Rules): boolean {
+function includes({ commands, keys, channels }: AclRules, before: AclRules): boolean {
   const added = commands.slice(before.commands.length);
   return (
     before.commands.every((rule, at) => commands[at] === rule) &&

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Access, newUser } from "./access.ts";
-import { homeNamespace, namespaceNeeds, usableNames } from "./namespace-access.ts";
+import { Access, newUserState } from "./access.ts";
+import { homeNamespace, namespacePermissions, permittedNamespaces } from "./namespace-access.ts";
 
 const below = (path: string): readonly string[] => [`${path}.x`, `${path}.x.y`];
 
-test("namespaceNeeds: changing a namespace requires access to all its descendants", () => {
+test("namespacePermissions: changing a namespace requires access to all its descendants", () => {
   const rows = [
     ["create", ["a"], ["a"]],
     ["remove", ["a"], ["a", "a.x", "a.x.y"]],
@@ -18,21 +18,21 @@ test("namespaceNeeds: changing a namespace requires access to all its descendant
     ["list", ["a"], []],
   ] as const;
   for (const [word, paths, expected] of rows) {
-    const needs = namespaceNeeds(word, paths, below);
+    const needs = namespacePermissions(word, paths, below);
     assert.deepEqual([...needs.namespaces, ...(needs.below ?? [])], expected, word);
     assert.equal(needs.listed, word === "list" ? paths[0] : undefined);
   }
 });
 
-test("usableNames omits namespaces that the user may not access", () => {
-  const access = new Access({ ...newUser, namespaces: ["a", "b.c", "\xc3\xbc"] });
-  assert.deepEqual(usableNames(["a", "b", "\u00fc"], undefined, access), ["a", "\u00fc"]);
-  assert.deepEqual(usableNames(["a", "c"], "b", access), ["c"]);
-  assert.deepEqual(usableNames(["a", "b"], undefined, undefined), ["a", "b"]);
+test("permittedNamespaces omits namespaces that the user may not access", () => {
+  const access = new Access({ ...newUserState, namespaces: ["a", "b.c", "\xc3\xbc"] });
+  assert.deepEqual(permittedNamespaces(["a", "b", "\u00fc"], undefined, access), ["a", "\u00fc"]);
+  assert.deepEqual(permittedNamespaces(["a", "c"], "b", access), ["c"]);
+  assert.deepEqual(permittedNamespaces(["a", "b"], undefined, undefined), ["a", "b"]);
 });
 
 test("homeNamespace defaults to global and is decoded as UTF-8", () => {
   assert.equal(homeNamespace(undefined), "global");
-  assert.equal(homeNamespace(new Access(newUser)), "global");
-  assert.equal(homeNamespace(new Access({ ...newUser, home: "\xc3\xbc" })), "\u00fc");
+  assert.equal(homeNamespace(new Access(newUserState)), "global");
+  assert.equal(homeNamespace(new Access({ ...newUserState, home: "\xc3\xbc" })), "\u00fc");
 });

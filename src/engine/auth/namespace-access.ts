@@ -5,53 +5,57 @@
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { AccessRequest } from "./access-request.ts";
 import type { Access } from "./access.ts";
-import { binary } from "./binary.ts";
+import { toBinaryString } from "./binary.ts";
 
 /** Returns the full names of a namespace's descendants, including removed ones. */
-export type NamesBelow = (path: string) => Iterable<string>;
+export type ListDescendantNamespaces = (path: string) => Iterable<string>;
 
 type Needs = Pick<AccessRequest, "namespaces" | "below" | "listed" | "rules">;
 
 /** The read-only subcommands. They count as reads, but write-only users need them too. */
-const looking: ReadonlySet<string> = new Set(["use", "current", "exists", "list"]);
+const readOnlySubcommands: ReadonlySet<string> = new Set(["use", "current", "exists", "list"]);
 
 /**
  * Returns the permissions that a NAMESPACE subcommand requires. `paths` are ordinary strings, not
  * binary.
  */
-export function namespaceNeeds(
+export function namespacePermissions(
   word: string,
   paths: readonly string[],
-  namesBelow: NamesBelow,
+  namesBelow: ListDescendantNamespaces,
 ): Needs {
   const [from, to] = paths;
-  const namespaces = paths.map(binary);
-  if (looking.has(word)) {
+  const namespaces = paths.map(toBinaryString);
+  if (readOnlySubcommands.has(word)) {
     const rules = ["+@write"];
     if (word !== "list" || from === undefined) return { namespaces, rules };
-    return { namespaces: [], listed: binary(from), rules };
+    return { namespaces: [], listed: toBinaryString(from), rules };
   }
   if (from === undefined || word === "create") return { namespaces };
-  return { namespaces, below: moved(namesBelow(from), from, to) };
+  return { namespaces, below: oldAndNewNames(namesBelow(from), from, to) };
 }
 
 /** Yields each name and, for a move, also its new name. */
-function* moved(names: Iterable<string>, from: string, to: string | undefined): Iterable<string> {
+function* oldAndNewNames(
+  names: Iterable<string>,
+  from: string,
+  to: string | undefined,
+): Iterable<string> {
   for (const name of names) {
-    yield binary(name);
-    if (to !== undefined) yield binary(to + name.slice(from.length));
+    yield toBinaryString(name);
+    if (to !== undefined) yield toBinaryString(to + name.slice(from.length));
   }
 }
 
 /** Filters the children of `path` (or the top-level names) to those that the user may access. */
-export function usableNames(
+export function permittedNamespaces(
   names: readonly string[],
   path: string | undefined,
   access: Access | undefined,
 ): readonly string[] {
   if (access === undefined || access.isUnrestricted) return names;
   const start = path === undefined ? "" : `${path}.`;
-  return names.filter((name) => access.mayEnter(binary(start + name)));
+  return names.filter((name) => access.mayEnter(toBinaryString(start + name)));
 }
 
 /** Returns the namespace that the user's requests use when they do not specify one. */

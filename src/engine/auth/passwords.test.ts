@@ -3,14 +3,17 @@ import { createHash } from "node:crypto";
 import { test } from "node:test";
 import { processorMs } from "../../../test/support/processor-time.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
-import { Passwords } from "./passwords.ts";
+import { PasswordVerifier } from "./passwords.ts";
 
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 const client = "here";
 
-test("Passwords.check caches both correct and wrong passwords", async () => {
-  const stored = await new Passwords(new SeededRandom(1)).store([sha256("a"), sha256("b")], []);
-  const passwords = new Passwords(new SeededRandom(2));
+test("PasswordVerifier.check caches both correct and wrong passwords", async () => {
+  const stored = await new PasswordVerifier(new SeededRandom(1)).store(
+    [sha256("a"), sha256("b")],
+    [],
+  );
+  const passwords = new PasswordVerifier(new SeededRandom(2));
   const check = (name: string, password: string, of = stored): Promise<void> | undefined => {
     return passwords.check({ name, sha256: sha256(password), stored: of, client });
   };
@@ -31,8 +34,8 @@ test("Passwords.check caches both correct and wrong passwords", async () => {
   assert.equal(passwords.known(sha256("b"), stored), undefined);
 });
 
-test("Passwords.check takes as long for an unknown user as for an existing one", async () => {
-  const passwords = new Passwords(new SeededRandom(1));
+test("PasswordVerifier.check takes as long for an unknown user as for an existing one", async () => {
+  const passwords = new PasswordVerifier(new SeededRandom(1));
   const stored = await passwords.store([sha256("a")], []);
   const cases = { somebody: stored, nobody: undefined, "of an old version": [sha256("a")] };
   const times: number[] = [];

@@ -11,8 +11,8 @@
  */
 import { hash } from "node:crypto";
 import type { Random } from "../../ports/random.ts";
-import { FairTurns } from "./fair-turns.ts";
-import { isStoredPassword, newSalt, saltOf, storedPassword } from "./stored-password.ts";
+import { FairTaskQueue } from "./fair-turns.ts";
+import { isStoredPassword, newSalt, saltOf, deriveStoredPassword } from "./stored-password.ts";
 
 const WRONG_MAX = 10_000;
 const SECRET_BYTES = 32;
@@ -24,7 +24,7 @@ const none: readonly string[] = [];
 const decoySalt = "A".repeat(22);
 
 /** A user name and a password to check. */
-export interface Login {
+export interface LoginAttempt {
   readonly name: string;
   /** SHA-256 of the password, in hexadecimal. */
   readonly sha256: string;
@@ -34,11 +34,11 @@ export interface Login {
   readonly client: string;
 }
 
-export class Passwords {
+export class PasswordVerifier {
   readonly #random: Random;
-  readonly #turns = new FairTurns(THREADS);
+  readonly #queue = new FairTaskQueue(THREADS);
   /** Maps each stored hash to the keyed hash of the password that was verified against it. */
-  readonly #right = new Map<string, string>();
+  readonly #correct = new Map<string, string>();
   /** Maps each failed attempt to the stored hashes that the user had at the time. */
   readonly #wrong = new Map<string, readonly string[]>();
   readonly #checks = new Map<string, Promise<void>>();
@@ -50,26 +50,26 @@ export class Passwords {
 
   /** Returns the stored hash that matches the password, using only results cached by check(). */
   known(sha256: string, stored: readonly string[]): string | undefined {
-    return this.#known(sha256, stored);
+    return this.#cachedMatch(sha256, stored);
   }
 
   /**
    * Takes as long as checking a wrong password. Other login mechanisms use this to delay failures.
    */
   async waste(client: string): Promise<void> {
-    await this.#turns.run(client, () => storedPassword("", decoySalt));
+    await this.#queue.run(client, () => deriveStoredPassword("", decoySalt));
   }
 
   /**
    * Verifies the password and caches the result for known(). Returns undefined if the password is
    * already known to be wrong.
    */
-  check({ name, sha256, stored = none, client }: Login): Promise<void> | undefined {
-    const login = this.#hidden(`${sha256}${name}`);
+  check({ name, sha256, stored = none, client }: LoginAttempt): Promise<void> | undefined {
+    const login = this.#keyedHash(`${sha256}${name}`);
     if (this.#wrong.get(login) === stored) return undefined;
     const running = this.#checks.get(login);
     if (running !== undefined) return running;
-    const check = this.#turns.run(client, async () => {
+    const check = this.#queue.run(client, async () => {
       const isRight = (await this.#find(sha256, stored, [decoySalt])) !== undefined;
       if (!isRight) this.#remember(login, stored);
     });
@@ -86,7 +86,8 @@ export class Passwords {
     let revealed = stored;
     for (const sha256 of given) {
       const found =
-        this.#known(sha256, stored) ?? (await this.#change(() => this.#find(sha256, stored, [])));
+        this.#cachedMatch(sha256, stored) ??
+        (await this.#change(() => this.#find(sha256, stored, [])));
       if (found === undefined || found === sha256) continue;
       revealed = revealed.map((each) => (each === found ? sha256 : each));
     }
@@ -99,13 +100,13 @@ export class Passwords {
     const stored: string[] = [];
     let salt = passwords.map(saltOf).find((each) => each !== undefined);
     for (const password of passwords) {
-      const known = isStoredPassword(password) ? password : this.#known(password, before);
+      const known = isStoredPassword(password) ? password : this.#cachedMatch(password, before);
       if (known !== undefined && isStoredPassword(known)) {
         stored.push(known);
       } else {
         const own = (salt ??= newSalt(this.#random));
-        const made = await this.#change(() => storedPassword(password, own));
-        this.#right.set(made, this.#hidden(password));
+        const made = await this.#change(() => deriveStoredPassword(password, own));
+        this.#correct.set(made, this.#keyedHash(password));
         stored.push(made);
       }
       salt ??= saltOf(stored.at(-1) ?? "");
@@ -115,17 +116,17 @@ export class Passwords {
 
   /** Drops the cached results for hashes that are no longer stored. */
   forget(stored: readonly string[]): void {
-    for (const each of stored) this.#right.delete(each);
+    for (const each of stored) this.#correct.delete(each);
   }
 
   #change<T>(task: () => Promise<T>): Promise<T> {
-    return this.#turns.run(changes, task, Number.POSITIVE_INFINITY);
+    return this.#queue.run(changes, task, Number.POSITIVE_INFINITY);
   }
 
-  #known(sha256: string, stored: readonly string[]): string | undefined {
+  #cachedMatch(sha256: string, stored: readonly string[]): string | undefined {
     if (stored.length === 0) return undefined;
-    const hidden = this.#hidden(sha256);
-    return stored.find((each) => each === sha256 || this.#right.get(each) === hidden);
+    const hidden = this.#keyedHash(sha256);
+    return stored.find((each) => each === sha256 || this.#correct.get(each) === hidden);
   }
 
   /**
@@ -137,13 +138,13 @@ export class Passwords {
     stored: readonly string[],
     salts: readonly string[],
   ): Promise<string | undefined> {
-    const known = this.#known(sha256, stored);
+    const known = this.#cachedMatch(sha256, stored);
     if (known !== undefined) return known;
     const own = new Set(stored.flatMap((each) => saltOf(each) ?? []));
     for (const salt of own.size > 0 ? own : salts) {
-      const made = await storedPassword(sha256, salt);
+      const made = await deriveStoredPassword(sha256, salt);
       if (!stored.includes(made)) continue;
-      this.#right.set(made, this.#hidden(sha256));
+      this.#correct.set(made, this.#keyedHash(sha256));
       return made;
     }
     return undefined;
@@ -160,7 +161,7 @@ export class Passwords {
   }
 
   /** Hashes `text` with the per-process secret as a prefix. */
-  #hidden(text: string): string {
+  #keyedHash(text: string): string {
     this.#secret ??= Buffer.from(this.#random.bytes(SECRET_BYTES)).toString("hex");
     return hash("sha256", this.#secret + text, "base64");
   }

@@ -9,7 +9,7 @@ import type { Account } from "./users.ts";
 export const readOnlyHint = "this page may only read";
 
 /** Commands outside @read that modify nothing except possibly their own connection's state. */
-const looking = new RegExp(
+const readOnlyCommands = new RegExp(
   `^(?:${[
     "ping|echo|select|time|role|wait|asking|info|lastsave|multi|exec",
     "event.subscribe|command(?:\\|.*)?|pubsub\\|.*|.*\\|help",
@@ -26,7 +26,7 @@ export class ReadOnlyAccess extends Access {
 
   override denial(request: AccessRequest): Denial | undefined {
     const { command, categories, writes } = request;
-    const isReading = categories.includes("read") || looking.test(command);
+    const isReading = categories.includes("read") || readOnlyCommands.test(command);
     if (isReading && !writes) return super.denial(request);
     return { reason: "command", object: command, hint: readOnlyHint };
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { RealRandom } from "../../ports/real-random.ts";
-import { accountOf, authenticateHeader, userNameIn } from "./request-auth.ts";
+import { accountForHeader, authenticateHeader, userNameInHeader } from "./request-auth.ts";
 import { loginHeader } from "./login-header.ts";
 import { Users } from "./users.ts";
 
@@ -10,10 +10,10 @@ test("a login authenticates its user until it ends, and its token is not a passw
   const users = new Users((await openTestShard()).shard, new RealRandom());
   users.requirePassword("secret");
   const { token } = await users.logins.begin("default", undefined);
-  assert.equal(userNameIn(loginHeader(token)), "default");
+  assert.equal(userNameInHeader(loginHeader(token)), "default");
   assert.equal(authenticateHeader(users, loginHeader(token)), users.default);
   for (const header of [token, `Bearer ${token}`, `Basic ${btoa(`default:${token}`)}`]) {
-    assert.equal(accountOf(users, header), undefined);
+    assert.equal(accountForHeader(users, header), undefined);
   }
   await users.logins.end(token);
   assert.throws(() => authenticateHeader(users, loginHeader(token)), { code: "UNAUTHENTICATED" });

@@ -20,13 +20,16 @@ function credentialsIn(header: string): { name: string; password: string } | und
 }
 
 /** Returns the user name in an `authorization` header, without verifying it. */
-export function userNameIn(header: string | undefined): string {
+export function userNameInHeader(header: string | undefined): string {
   const token = loginTokenIn(header);
   if (token !== undefined) return userOfToken(token);
   return header === undefined ? defaultUser : (credentialsIn(header)?.name ?? "");
 }
 
-/** Verifies the header's password and caches the result. Await this before calling accountOf(). */
+/**
+ * Verifies the header's password and caches the result. Await this before calling
+ * accountForHeader().
+ */
 export function verifyHeader(
   users: Users,
   header: string | undefined,
@@ -37,7 +40,7 @@ export function verifyHeader(
 }
 
 /** Returns the account for an `authorization` header, or undefined if authentication fails. */
-export function accountOf(users: Users, header: string | undefined): Account | undefined {
+export function accountForHeader(users: Users, header: string | undefined): Account | undefined {
   if (header === undefined) {
     const { isOn, noPassword } = users.default.access.state;
     return isOn && noPassword ? users.default : undefined;
@@ -53,12 +56,12 @@ export function accountOf(users: Users, header: string | undefined): Account | u
  * address that is logged on failure.
  */
 export function authenticateHeader(users: Users, header?: string, client?: string): Account {
-  const account = accountOf(users, header);
+  const account = accountForHeader(users, header);
   if (account !== undefined) return account;
   if (header === undefined) {
     throw new CronosError("UNAUTHENTICATED", "Authentication is required");
   }
-  const name = userNameIn(header);
+  const name = userNameInHeader(header);
   users.refused(name, { reason: "auth", object: "AUTH" }, client);
   throw new CronosError(
     "UNAUTHENTICATED",

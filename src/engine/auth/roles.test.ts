@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { commandRequest } from "./access-request.ts";
-import { Access, newUser } from "./access.ts";
+import { Access, newUserState } from "./access.ts";
 import { applyRule, describeAccess } from "./rules.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 const userOf = (rules: string) => {
-  return rules.split(" ").reduce((state, rule) => applyRule(state, rule, names), newUser);
+  return rules.split(" ").reduce((state, rule) => applyRule(state, rule, names), newUserState);
 };
 
 test("a role applies to its namespace alone, and does not widen the user's own rules", () => {

@@ -16,7 +16,7 @@ export interface Role {
   readonly database: string;
 }
 
-export const ADMIN = "admin";
+export const ADMIN_DATABASE = "admin";
 
 /** Allows $collStats and $indexStats, but no other aggregations. */
 export const statisticsRule = "+role.statistics";
@@ -28,8 +28,11 @@ export const usersRule = "+role.users";
  * The action of renaming a collection into another namespace, where its documents may become
  * readable.
  */
-export const moving: RequestedCommand = { command: "role.move", categories: [] };
-export const validating: RequestedCommand = { command: "role.validate", categories: [] };
+export const moveCollectionAction: RequestedCommand = { command: "role.move", categories: [] };
+export const validateCollectionAction: RequestedCommand = {
+  command: "role.validate",
+  categories: [],
+};
 
 const session = "+@connection +@transaction";
 const catalog = "+namespace|use +bucket.list +bucket.locate +bucket.index|list";
@@ -74,7 +77,7 @@ const serverRoles: ReadonlyMap<string, string> = new Map([
 
 /** Returns the names of the roles that exist in a database. */
 export function roleNamesOf(database: string): readonly string[] {
-  const others = database === ADMIN ? [...globalRoles.keys(), ...serverRoles.keys()] : [];
+  const others = database === ADMIN_DATABASE ? [...globalRoles.keys(), ...serverRoles.keys()] : [];
   return [...databaseRoles.keys(), ...others];
 }
 
@@ -95,7 +98,7 @@ const sessionRules = new RuleSet({
 });
 
 /** The permissions that a user's roles grant. */
-export class RoleRights {
+export class RolePermissions {
   readonly #roles: readonly Role[];
   /** Each role's rules and the namespace that they apply to. Undefined means all namespaces. */
   readonly #sets: readonly (readonly [RuleSet, string | undefined])[];
@@ -104,7 +107,8 @@ export class RoleRights {
     this.#roles = roles;
     const sets = roles.map(({ name, database }) => {
       // As in MongoDB, a userAdmin of the "admin" database can grant any role.
-      const acts = name === "userAdmin" && database === ADMIN ? "userAdminAnyDatabase" : name;
+      const acts =
+        name === "userAdmin" && database === ADMIN_DATABASE ? "userAdminAnyDatabase" : name;
       const rules = new RuleSet({ commands: commandsOfRole(acts), keys: allKeys, channels: [] });
       // Users belong to the server, so requests about them name no namespace.
       const isLocal = databaseRoles.has(name) && name !== "userAdmin";

@@ -4,7 +4,7 @@
  */
 import { globMatches } from "../../base/glob.ts";
 import type { AccessRequest, Denial, RequestedCommand } from "./access-request.ts";
-import { covers, rangeHint, rangeOfPattern, shownRange } from "./key-range.ts";
+import { rangeCovers, rangeHint, rangeOfPattern, formatKeyRange } from "./key-range.ts";
 import type { PrefixRange } from "./key-range.ts";
 import type { KeyUse } from "./key-use.ts";
 
@@ -16,7 +16,7 @@ export interface KeyRule {
 }
 
 /** The stored form of a rule set. */
-export interface Rules {
+export interface AclRules {
   /** The command rules in order, such as "+get", "-@write" or "+select|0". */
   readonly commands: readonly string[];
   readonly keys: readonly KeyRule[];
@@ -24,13 +24,13 @@ export interface Rules {
 }
 
 /** The reason a rule set denied a request, and the number of checks that passed before. */
-export interface Obstacle {
+export interface RuleSetDenial {
   readonly denial: Denial;
   readonly passed: number;
 }
 
 /** The cached decision for a command that has the given categories. */
-interface Allowed {
+interface CommandDecision {
   readonly categories: readonly string[];
   readonly isAllowed: boolean;
   /** The first arguments, in lower case, that allow the command even if `isAllowed` is false. */
@@ -46,9 +46,9 @@ export class RuleSet {
    * Caches the latest decision for each command, so its size is bounded by the number of commands.
    * An entry records its categories because they can differ between protocols.
    */
-  readonly #allowed = new Map<string, Allowed>();
+  readonly #allowed = new Map<string, CommandDecision>();
 
-  constructor({ commands, keys, channels }: Rules) {
+  constructor({ commands, keys, channels }: AclRules) {
     this.#commands = commands;
     this.#channels = channels;
     this.#keys = keys.reduce(withKeyRule, []);
@@ -68,17 +68,17 @@ export class RuleSet {
     const { isAllowed, firstArguments } = this.#allowedOf(request);
     if (isAllowed || firstArguments.length === 0) return isAllowed;
     const first = request.firstArgument ?? request.uses?.[0]?.key;
-    return first !== undefined && firstArguments.includes(smallLetters(first));
+    return first !== undefined && firstArguments.includes(asciiLowerCase(first));
   }
 
   /**
    * Checks the keys, ranges and channels of a request that has passed mayRun(). Returns the first
    * denial, or undefined if the request is allowed.
    */
-  obstacle(request: AccessRequest): Obstacle | undefined {
+  obstacle(request: AccessRequest): RuleSetDenial | undefined {
     const { keys, reads, writes, uses = [], ranges = [], channels, includes = [] } = request;
     let passed = 0;
-    const denied = (denial: Denial): Obstacle => ({ denial, passed });
+    const denied = (denial: Denial): RuleSetDenial => ({ denial, passed });
     for (const key of keys) {
       if (!this.mayUse({ key, reads, writes })) return denied({ reason: "key", object: key });
       passed++;
@@ -89,8 +89,8 @@ export class RuleSet {
     }
     for (const range of ranges) {
       const allowed = this.rangesFor(request);
-      if (!allowed.some((each) => covers(each, range))) {
-        return denied({ reason: "key", object: shownRange(range), hint: rangeHint(allowed) });
+      if (!allowed.some((each) => rangeCovers(each, range))) {
+        return denied({ reason: "key", object: formatKeyRange(range), hint: rangeHint(allowed) });
       }
       passed++;
     }
@@ -133,7 +133,7 @@ export class RuleSet {
     return this.#keys.some(({ pattern, write }) => write && /^\*+$/.test(pattern));
   }
 
-  #allowedOf(request: RequestedCommand): Allowed {
+  #allowedOf(request: RequestedCommand): CommandDecision {
     const { command, categories, rules } = request;
     const name = rules === undefined ? command : `${command} ${rules.join(" ")}`;
     const known = this.#allowed.get(name);
@@ -165,7 +165,7 @@ export class RuleSet {
 
   #lastRuleAt(request: RequestedCommand): number {
     return this.#commands.findLastIndex((rule) => {
-      return concerns(rule.slice(1), request) || request.rules?.includes(rule) === true;
+      return ruleMatches(rule.slice(1), request) || request.rules?.includes(rule) === true;
     });
   }
 }
@@ -184,7 +184,7 @@ export function isForAllKeys({ pattern, read, write }: KeyRule): boolean {
 }
 
 /** Lowercases only ASCII letters, because the other characters of a binary string are raw bytes. */
-export function smallLetters(text: string): string {
+export function asciiLowerCase(text: string): string {
   return text.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
 }
 
@@ -193,7 +193,7 @@ function isSame(some: readonly string[], others: readonly string[]): boolean {
   return some.length === others.length && some.every((each, at) => each === others[at]);
 }
 
-function concerns(target: string, request: RequestedCommand): boolean {
+function ruleMatches(target: string, request: RequestedCommand): boolean {
   const { command, categories, needsOwnRule = false } = request;
   if (target === "@all" || target === command) return true;
   if (!target.startsWith("@")) return !needsOwnRule && command.startsWith(`${target}|`);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { newUser } from "./access.ts";
-import { applyRule, describeAccess, joinSelectors, passwordNamed, passwordHash } from "./rules.ts";
+import { newUserState } from "./access.ts";
+import { applyRule, describeAccess, joinSelectors, passwordInRule, passwordHash } from "./rules.ts";
 
 const names = {
   isCommand: (name: string) => ["get", "set", "config", "config|get"].includes(name),
@@ -11,7 +11,7 @@ const names = {
 
 function stateOf(rules: string) {
   const joined = joinSelectors(rules.split(" "));
-  return joined.reduce((state, rule) => applyRule(state, rule, names), newUser);
+  return joined.reduce((state, rule) => applyRule(state, rule, names), newUserState);
 }
 
 const stored = `$scrypt$ln=14,r=8,p=1$${"s".repeat(22)}$${"h".repeat(43)}`;
@@ -23,7 +23,7 @@ test("applyRule: passwords are added and removed by plain text or by hash", () =
   assert.deepEqual(stateOf(`#${hash} !${hash}`).passwords, []);
   assert.deepEqual(stateOf("nopass >secret"), stateOf(">secret"));
   assert.deepEqual(stateOf(`>secret #${stored} !${hash}`).passwords, [stored]);
-  assert.deepEqual([">secret", `!${hash}`, "~a", "#1"].map(passwordNamed), [
+  assert.deepEqual([">secret", `!${hash}`, "~a", "#1"].map(passwordInRule), [
     { sha256: hash, text: "secret" },
     { sha256: hash },
     undefined,
@@ -85,7 +85,9 @@ test("applyRule removes redundant rules", () => {
     ["+@all -config +config|get", "+@all -config +config|get"],
   ] as const;
   for (const [rules, expected] of cases) {
-    const state = rules.split(" ").reduce((each, rule) => applyRule(each, rule, known), newUser);
+    const state = rules
+      .split(" ")
+      .reduce((each, rule) => applyRule(each, rule, known), newUserState);
     assert.equal(state.commands.join(" "), expected, rules);
   }
 });
@@ -109,8 +111,8 @@ test("applyRule: selectors start with no permissions and remain until cleared", 
     { commands: ["-@all", "+get"], keys: [], channels: ["a"] },
     nothing,
   ]);
-  assert.deepEqual(stateOf("(+get) clearselectors"), newUser);
-  assert.deepEqual(stateOf("(+get) reset"), newUser);
+  assert.deepEqual(stateOf("(+get) clearselectors"), newUserState);
+  assert.deepEqual(stateOf("(+get) reset"), newUserState);
 });
 
 test("applyRule refuses bad selectors and first arguments, and shows no password", () => {

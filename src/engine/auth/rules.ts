@@ -6,11 +6,17 @@ import { hash as digest } from "node:crypto";
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import { parsePath } from "../../models/namespaces/namespace-path.ts";
 import type { AccessState } from "./access.ts";
-import { everything, newUser, ruleSetsOf, withoutSelectors, withRoles } from "./access.ts";
+import {
+  unrestrictedUserState,
+  newUserState,
+  ruleSetsOf,
+  withoutSelectors,
+  withRoles,
+} from "./access.ts";
 import { roleNamesOf } from "./roles.ts";
 import type { Role } from "./roles.ts";
-import { isForAllKeys, smallLetters, withKeyRule } from "./rule-set.ts";
-import type { KeyRule, Rules } from "./rule-set.ts";
+import { isForAllKeys, asciiLowerCase, withKeyRule } from "./rule-set.ts";
+import type { KeyRule, AclRules } from "./rule-set.ts";
 import { isStoredPassword } from "./stored-password.ts";
 
 /** The maximum number of rules of one kind per user, including the rules in selectors. */
@@ -21,17 +27,17 @@ const RULES_MAX = 1000;
 const blanks = /[\t-\r ]+/;
 
 /** The keyword rules for commands, keys and channels, and the state that each one sets. */
-const setWords = new Map<string, Partial<Rules>>([
-  ["allcommands", { commands: everything.commands }],
-  ["nocommands", { commands: newUser.commands }],
-  ["allkeys", { keys: everything.keys }],
+const setWords = new Map<string, Partial<AclRules>>([
+  ["allcommands", { commands: unrestrictedUserState.commands }],
+  ["nocommands", { commands: newUserState.commands }],
+  ["allkeys", { keys: unrestrictedUserState.keys }],
   ["resetkeys", { keys: [] }],
-  ["allchannels", { channels: everything.channels }],
+  ["allchannels", { channels: unrestrictedUserState.channels }],
   ["resetchannels", { channels: [] }],
 ]);
 
 /** Looks up the commands ("get", "config|get") and categories that rules may name. */
-export interface RuleNames {
+export interface AclCommandCatalog {
   /** Returns the canonical name under which rules for the command are stored. */
   resolveAlias?(name: string): string | undefined;
   isCommand(name: string): boolean;
@@ -58,7 +64,7 @@ export function joinSelectors(words: readonly string[]): readonly string[] {
   if (open[0] === undefined) return rules;
   throw new CronosError(
     "INVALID_ARGUMENT",
-    `Unmatched parenthesis in acl selector starting at '${shownRule(open[0])}'.`,
+    `Unmatched parenthesis in acl selector starting at '${redactRule(open[0])}'.`,
   );
 }
 
@@ -66,7 +72,7 @@ export function joinSelectors(words: readonly string[]): readonly string[] {
  * Returns the user's state after applying a rule. Throws INVALID_ARGUMENT with Redis's message if
  * the rule is invalid.
  */
-export function applyRule(state: AccessState, rule: string, names: RuleNames): AccessState {
+export function applyRule(state: AccessState, rule: string, names: AclCommandCatalog): AccessState {
   try {
     const next = wordRule(state, rule.toLowerCase()) ?? prefixRule(state, rule, names);
     checkCounts(ruleSetsOf(next));
@@ -76,17 +82,17 @@ export function applyRule(state: AccessState, rule: string, names: RuleNames): A
     if (!(error instanceof RuleFault)) throw error;
     throw new CronosError(
       "INVALID_ARGUMENT",
-      `Error in ACL SETUSER modifier '${shownRule(rule)}': ${error.message}`,
+      `Error in ACL SETUSER modifier '${redactRule(rule)}': ${error.message}`,
     );
   }
 }
 
 /** Redacts the password in a rule, including a password that was put in a selector by mistake. */
-function shownRule(rule: string): string {
+function redactRule(rule: string): string {
   return rule.replace(/^(\(|\([^]*?\s)??([<>])[^]*/, "$1$2...");
 }
 
-function checkCounts(sets: readonly Rules[]): void {
+function checkCounts(sets: readonly AclRules[]): void {
   for (const kind of ["commands", "keys", "channels"] as const) {
     checkCount(sets.reduce((count, rules) => count + rules[kind].length, 0));
   }
@@ -108,7 +114,7 @@ function wordRule(state: AccessState, word: string): AccessState | undefined {
     case "resetpass":
       return { ...state, noPassword: false, passwords: [] };
     case "allnamespaces":
-      return { ...state, namespaces: everything.namespaces };
+      return { ...state, namespaces: unrestrictedUserState.namespaces };
     case "resetnamespaces":
       return { ...state, namespaces: [] };
     // Redis prints these flags in ACL LIST, so they are accepted and ignored.
@@ -122,13 +128,13 @@ function wordRule(state: AccessState, word: string): AccessState | undefined {
     case "resethome":
       return withoutHome(state);
     case "reset":
-      return newUser;
+      return newUserState;
     default:
       return undefined;
   }
 }
 
-function prefixRule(state: AccessState, rule: string, names: RuleNames): AccessState {
+function prefixRule(state: AccessState, rule: string, names: AclCommandCatalog): AccessState {
   const rest = rule.slice(1);
   if (rule.startsWith("ns:")) {
     return { ...state, namespaces: withPattern(state.namespaces, rule.slice(3)) };
@@ -152,14 +158,14 @@ function prefixRule(state: AccessState, rule: string, names: RuleNames): AccessS
 }
 
 /** Applies a command, key or channel rule and returns the changed fields. */
-function setRule(rules: Rules, rule: string, names: RuleNames): Partial<Rules> {
+function setRule(rules: AclRules, rule: string, names: AclCommandCatalog): Partial<AclRules> {
   const word = setWords.get(rule.toLowerCase());
   if (word !== undefined) return word;
   const rest = rule.slice(1);
   switch (rule[0]) {
     case "+":
     case "-":
-      return { commands: withCommand(rules.commands, smallLetters(rule), names) };
+      return { commands: withCommand(rules.commands, asciiLowerCase(rule), names) };
     case "~":
       return { keys: withKeys(rules.keys, { pattern: rest, read: true, write: true }) };
     case "%":
@@ -172,13 +178,13 @@ function setRule(rules: Rules, rule: string, names: RuleNames): Partial<Rules> {
 }
 
 /** Parses a selector of the form "(rule …)". A selector starts with no permissions. */
-function selectorOf(text: string, names: RuleNames): Rules {
+function selectorOf(text: string, names: AclCommandCatalog): AclRules {
   if (!text.endsWith(")")) throw new RuleFault("Syntax error");
   // Redis strips quotes and stops at a NUL. Keeping them in a pattern would match different keys.
   if (/["'\0]/.test(text)) {
     throw new RuleFault("Syntax error: a selector must have no quotes or null characters");
   }
-  let selector: Rules = { commands: newUser.commands, keys: [], channels: [] };
+  let selector: AclRules = { commands: newUserState.commands, keys: [], channels: [] };
   for (const rule of text.slice(1, -1).split(blanks)) {
     if (/^(?:ns:|home:|(?:all|reset)namespaces$|resethome$)/i.test(rule)) {
       throw new RuleFault("Syntax error: namespaces belong to the user, not to a selector");
@@ -220,18 +226,18 @@ export function passwordHash(password: string): string {
 }
 
 /** A password mentioned in a change: its SHA-256 and, if known, its plain text. */
-export interface NamedPassword {
+export interface SuppliedPassword {
   readonly sha256: string;
   readonly text?: string;
 }
 
-export function named(password: string): NamedPassword {
+export function suppliedPassword(password: string): SuppliedPassword {
   return { sha256: passwordHash(password), text: password };
 }
 
 /** Returns the password that a rule adds or removes, or undefined for other rules. */
-export function passwordNamed(rule: string): NamedPassword | undefined {
-  if (/^[<>]/.test(rule)) return named(rule.slice(1));
+export function passwordInRule(rule: string): SuppliedPassword | undefined {
+  if (/^[<>]/.test(rule)) return suppliedPassword(rule.slice(1));
   const sha256 = /^[#!]([0-9a-f]{64})$/.exec(rule)?.[1];
   return sha256 === undefined ? undefined : { sha256 };
 }
@@ -257,7 +263,11 @@ function withoutPassword(state: AccessState, hash: string): AccessState {
 }
 
 /** Appends a command rule and removes the earlier rules that it overrides. */
-function withCommand(rules: readonly string[], text: string, names: RuleNames): readonly string[] {
+function withCommand(
+  rules: readonly string[],
+  text: string,
+  names: AclCommandCatalog,
+): readonly string[] {
   const target = names.resolveAlias?.(text.slice(1)) ?? text.slice(1);
   const rule = text.charAt(0) + target;
   if (target === "@all") return [rule];
@@ -281,7 +291,7 @@ function withCommand(rules: readonly string[], text: string, names: RuleNames): 
 /**
  * Throws unless the rule allows a command for one first argument. Rules cannot deny by argument.
  */
-function checkFirstArgument(rule: string, names: RuleNames): void {
+function checkFirstArgument(rule: string, names: AclCommandCatalog): void {
   const [command = "", word, more] = rule.slice(1).split("|", 3);
   if (more !== undefined && names.isCommand(`${command}|${word}`)) {
     throw new RuleFault("Allowing first-arg of a subcommand is not supported");
@@ -303,7 +313,7 @@ function keyRule(text: string): KeyRule {
 }
 
 function withKeys(rules: readonly KeyRule[], rule: KeyRule): readonly KeyRule[] {
-  if (isForAllKeys(rule)) return everything.keys;
+  if (isForAllKeys(rule)) return unrestrictedUserState.keys;
   if (rules.some(isForAllKeys)) {
     throw new RuleFault(
       "Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not " +
@@ -311,7 +321,7 @@ function withKeys(rules: readonly KeyRule[], rule: KeyRule): readonly KeyRule[] 
     );
   }
   const all = withKeyRule(rules, rule);
-  return all.some(isForAllKeys) ? everything.keys : all;
+  return all.some(isForAllKeys) ? unrestrictedUserState.keys : all;
 }
 
 function withPattern(patterns: readonly string[], pattern: string): readonly string[] {
@@ -323,7 +333,7 @@ function withPattern(patterns: readonly string[], pattern: string): readonly str
 }
 
 /** Formats a key rule in ACL syntax. */
-export function describeKeys({ pattern, read, write }: KeyRule): string {
+export function describeKeyRule({ pattern, read, write }: KeyRule): string {
   if (read && write) return `~${pattern}`;
   return `%${read ? "R" : "W"}~${pattern}`;
 }
@@ -345,9 +355,9 @@ export function describeAccess(state: AccessState): string {
   ].join(" ");
 }
 
-function describePatterns({ keys, channels }: Rules): readonly string[] {
+function describePatterns({ keys, channels }: AclRules): readonly string[] {
   return [
-    ...keys.map(describeKeys),
+    ...keys.map(describeKeyRule),
     ...(channels.includes("*") ? [] : ["resetchannels"]),
     ...channels.map((pattern) => `&${pattern}`),
   ];

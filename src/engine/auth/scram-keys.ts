@@ -23,7 +23,7 @@ export interface ScramKeys {
 }
 
 /** Maps each stored password hash to its encoded SCRAM keys. */
-export type StoredKeys = Readonly<Record<string, string>>;
+export type StoredScramKeys = Readonly<Record<string, string>>;
 
 /** Characters that RFC 3454 maps to a space (C.1.2), and to nothing (B.1). */
 const spaces = /[\u00a0\u1680\u2000-\u200b\u202f\u205f\u3000]/gu;
@@ -34,7 +34,7 @@ const nothing =
  * Normalizes a password with SASLprep (RFC 4013), as clients do. Returns undefined if it is not
  * valid UTF-8.
  */
-function prepared(password: string): string | undefined {
+function saslPrep(password: string): string | undefined {
   try {
     const text = new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(
       Buffer.from(password, "latin1"),
@@ -50,7 +50,7 @@ const noKeys = "none";
 
 /** Derives and encodes the SCRAM keys for a password given as a binary string. */
 export async function makeScramKeys(password: string, salt: string): Promise<string> {
-  const text = prepared(password);
+  const text = saslPrep(password);
   if (text === undefined) return noKeys;
   const salted = await new Promise<Buffer>((resolve, reject) => {
     const saltBytes = Buffer.from(salt, "base64");
@@ -75,7 +75,10 @@ export function readScramKeys(text: string): ScramKeys | undefined {
 }
 
 /** Returns the salt of the user's existing keys, or a new random salt if there are none. */
-export function scramSalt(keys: StoredKeys, random: { bytes(count: number): Uint8Array }): string {
+export function scramSalt(
+  keys: StoredScramKeys,
+  random: { bytes(count: number): Uint8Array },
+): string {
   const [known] = Object.values(keys).flatMap((text) => readScramKeys(text)?.salt ?? []);
   return known ?? Buffer.from(random.bytes(SALT_BYTES)).toString("base64");
 }

@@ -31,7 +31,7 @@ export function newSalt(random: { bytes(count: number): Uint8Array }): string {
 }
 
 /** Computes the stored form of a password from its hexadecimal SHA-256, on the thread pool. */
-export function storedPassword(sha256: string, salt: string): Promise<string> {
+export function deriveStoredPassword(sha256: string, salt: string): Promise<string> {
   return new Promise((resolve, reject) => {
     scrypt(sha256, Buffer.from(salt, "base64"), HASH_BYTES, cost, (error, hash) => {
       if (error === null) resolve(`${head}${salt}$${base64(hash)}`);

@@ -4,7 +4,7 @@ import { test } from "node:test";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { openTestShard } from "../../../test/support/test-shard.ts";
-import { everything, newUser } from "./access.ts";
+import { unrestrictedUserState, newUserState } from "./access.ts";
 import { describeAccess } from "./rules.ts";
 import { userPrincipal } from "../series/access/series-principal.ts";
 import { isOfSeriesAlone } from "../series/access/series-users.ts";
@@ -101,7 +101,7 @@ test("Users: rules identify passwords by plain text or SHA-256, and neither is s
   assert.deepEqual(more, []);
   assert.ok(!storedUsers(shard).includes(sha256("a")));
   // The rules that ACL LIST returns create the same user.
-  const rules = describeAccess(again.find("bob")?.access.state ?? newUser);
+  const rules = describeAccess(again.find("bob")?.access.state ?? newUserState);
   await again.change("copy", rules.split(" "), names);
   assert.equal(await login(new Users(shard, new SeededRandom(3)), "copy", "a"), "copy");
   await shard.close();
@@ -111,7 +111,7 @@ test("Users: passwords from earlier versions are rehashed on first use", async (
   const { shard } = await openTestShard();
   const sha256 = createHash("sha256").update("x").digest("hex");
   for (const name of ["bob", "default", "eve"]) {
-    const state = { ...newUser, isOn: true, passwords: [sha256] };
+    const state = { ...newUserState, isOn: true, passwords: [sha256] };
     await shard.execute((tx) => tx.put(`A${name}`, Buffer.from(JSON.stringify(state))));
   }
   const users = new Users(shard, new SeededRandom(1));
@@ -135,11 +135,14 @@ test("Users: selectors are stored, and are dropped when the rules are replaced",
   const { shard } = await openTestShard();
   await new Users(shard, new SeededRandom(1)).change("bob", ["on", "(+get", "~a)"], names);
   const users = new Users(shard, new SeededRandom(2));
-  const shown = (): string => describeAccess(users.find("bob")?.access.state ?? newUser);
-  await users.update("bob", (before = newUser) => ({ ...before, noPassword: true }));
+  const shown = (): string => describeAccess(users.find("bob")?.access.state ?? newUserState);
+  await users.update("bob", (before = newUserState) => ({ ...before, noPassword: true }));
   assert.match(shown(), / -@all \(~a resetchannels -@all \+get\)$/);
-  assert.equal(isOfSeriesAlone(users.find("bob")?.access.state ?? newUser), false);
-  await users.update("bob", (before = newUser) => ({ ...before, commands: ["-@all", "+@read"] }));
+  assert.equal(isOfSeriesAlone(users.find("bob")?.access.state ?? newUserState), false);
+  await users.update("bob", (before = newUserState) => ({
+    ...before,
+    commands: ["-@all", "+@read"],
+  }));
   assert.match(shown(), / -@all \+@read$/);
   assert.doesNotMatch(storedUsers(shard), /selectors/);
   await shard.close();
@@ -152,7 +155,7 @@ test("Users: a stored administrator remains one when commands are added", async 
     ["old", later],
     ["less", ["-get"]],
   ] as const) {
-    const row = JSON.stringify({ ...everything, commands: ["+@all", ...denied] });
+    const row = JSON.stringify({ ...unrestrictedUserState, commands: ["+@all", ...denied] });
     await shard.execute((tx) => tx.put(`A${name}`, Buffer.from(row)));
   }
   const users = new Users(shard, new SeededRandom(1));

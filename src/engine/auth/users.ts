@@ -20,12 +20,18 @@ import { AccessLog } from "./access-log.ts";
 import type { AccessLogEntry } from "./access-log.ts";
 import type { Denial } from "./access-request.ts";
 import type { AccessState } from "./access.ts";
-import { Access, everything, newUser, withoutSelectors } from "./access.ts";
-import { ChangeLog } from "./change-log.ts";
-import { hasOtherPasswords, Logins } from "./logins.ts";
-import { Passwords } from "./passwords.ts";
-import type { NamedPassword, RuleNames } from "./rules.ts";
-import { applyRule, joinSelectors, named, passwordHash, passwordNamed } from "./rules.ts";
+import { Access, unrestrictedUserState, newUserState, withoutSelectors } from "./access.ts";
+import { AuditLog } from "./change-log.ts";
+import { passwordsDiffer, Logins } from "./logins.ts";
+import { PasswordVerifier } from "./passwords.ts";
+import type { SuppliedPassword, AclCommandCatalog } from "./rules.ts";
+import {
+  applyRule,
+  joinSelectors,
+  suppliedPassword,
+  passwordHash,
+  passwordInRule,
+} from "./rules.ts";
 import { decoySalt, makeScramKeys, readScramKeys, scramSalt } from "./scram-keys.ts";
 import type { ScramKeys } from "./scram-keys.ts";
 import { isStoredPassword } from "./stored-password.ts";
@@ -35,7 +41,7 @@ export { prefix as usersPrefix };
 const USERS_MAX = 10_000;
 const NAME_BYTES_MAX = 255;
 /** The delay before retrying after a password could not be rehashed. */
-const RENEWAL_PAUSE_MS = 60_000;
+const REHASH_RETRY_MS = 60_000;
 const SECRET_BYTES = 32;
 /** The reserved disk space that a change to a user may use when the disk is full. */
 const RESERVE_BYTES = 64 * 1024;
@@ -76,14 +82,14 @@ export class Users {
   /** The log of denied requests from all protocols. */
   readonly denials = new AccessLog();
   /** The audit log of changes made by operators. */
-  readonly changes: ChangeLog;
+  readonly changes: AuditLog;
   /** The login sessions of browsers. */
   readonly logins: Logins;
   /** The server's externally reachable address, if it must not run without a password. */
   publicAddress: string | undefined;
   readonly #shard: Shard;
   readonly #random: Random;
-  readonly #passwords: Passwords;
+  readonly #passwords: PasswordVerifier;
   readonly #accounts = new Map<string, KnownAccount>();
   readonly #listeners = new Set<(change: UserChange) => void>();
   /** The most recently queued change of each user that has changes in progress. */
@@ -94,29 +100,29 @@ export class Users {
    * The shard time until which a user's passwords must not be rehashed. It is Infinity while
    * rehashing is in progress.
    */
-  readonly #renewing = new Map<string, number>();
+  readonly #rehashBlockedUntil = new Map<string, number>();
   /** True if the default user's password comes from requirePassword() and is not stored. */
-  #isGiven = false;
+  #hasConfiguredPassword = false;
   /** The password from requirePassword(), kept until renewPasswords() has derived its keys. */
-  #given: readonly NamedPassword[] = [];
+  #configuredPassword: readonly SuppliedPassword[] = [];
   /**
    * The SHA-256 of the password from requirePassword(), while it is in effect. Logins depend on
    * this value because the salted hash changes with every restart.
    */
-  #givenHash: string | undefined;
+  #configuredHash: string | undefined;
   #secret: string | undefined;
-  #isCopy = false;
+  #isReplica = false;
 
   /** Loads all users from the shard. */
   constructor(shard: Shard, random: Random, clock?: Pick<Clock, "now">) {
     this.#shard = shard;
     this.#random = random;
-    this.#passwords = new Passwords(random);
+    this.#passwords = new PasswordVerifier(random);
     const time = clock ?? { now: () => wallTimeMs(shard.now) };
     const passwordsOf = (name: string): string | undefined => this.#passwordsOf(name);
     this.logins = new Logins({ shard, random, clock: time, passwordsOf });
-    this.changes = new ChangeLog(shard, time);
-    this.#set(defaultUser, everything);
+    this.changes = new AuditLog(shard, time);
+    this.#set(defaultUser, unrestrictedUserState);
     for (const [name, state] of this.#stored(shard.tip)) this.#set(name, state);
     shard.attach({ rebuild: (view) => this.reload(view) });
   }
@@ -134,11 +140,11 @@ export class Users {
     for (const [name, found] of stored) {
       const before = this.#accounts.get(name)?.access.state;
       const { noPassword, passwords, scram = {} } = before ?? found;
-      const isGiven = this.#isGiven && name === defaultUser;
+      const isGiven = this.#hasConfiguredPassword && name === defaultUser;
       const state = isGiven ? { ...found, noPassword, passwords, scram } : found;
       if (JSON.stringify(before) === JSON.stringify(state)) continue;
       const account = this.#set(name, state);
-      this.#tell({ account, isDeleted: false, before: before ?? newUser });
+      this.#notify({ account, isDeleted: false, before: before ?? newUserState });
     }
     for (const name of this.#accounts.keys()) {
       if (!stored.has(name) && name !== defaultUser) this.#remove(name);
@@ -147,7 +153,7 @@ export class Users {
 
   /** The default user's state if its password comes from requirePassword(), otherwise undefined. */
   get givenDefault(): AccessState | undefined {
-    return this.#isGiven ? this.default.access.state : undefined;
+    return this.#hasConfiguredPassword ? this.default.access.state : undefined;
   }
 
   /**
@@ -156,25 +162,25 @@ export class Users {
    */
   follow(given: AccessState | undefined): void {
     const before = this.default.access.state;
-    this.#isCopy = true;
-    this.#isGiven = given !== undefined;
+    this.#isReplica = true;
+    this.#hasConfiguredPassword = given !== undefined;
     if (given === undefined || JSON.stringify(given) === JSON.stringify(before)) return;
-    this.#tell({ account: this.#set(defaultUser, given), isDeleted: false, before });
+    this.#notify({ account: this.#set(defaultUser, given), isDeleted: false, before });
   }
 
   #passwordsOf(name: string): string | undefined {
     const state = this.#accounts.get(name)?.access.state;
     if (state?.isOn !== true) return undefined;
-    const given = name === defaultUser ? this.#givenHash : undefined;
+    const given = name === defaultUser ? this.#configuredHash : undefined;
     return given ?? (state.noPassword ? "nopass" : String(state.passwords));
   }
 
   #remove(name: string): void {
-    const before = this.#accounts.get(name)?.access.state ?? newUser;
+    const before = this.#accounts.get(name)?.access.state ?? newUserState;
     // Code that still holds the Account object must have no permissions left.
-    const account = this.#set(name, newUser);
+    const account = this.#set(name, newUserState);
     this.#accounts.delete(name);
-    this.#tell({ account, isDeleted: true, before });
+    this.#notify({ account, isDeleted: true, before });
   }
 
   /** The user of clients that have not logged in. */
@@ -231,7 +237,7 @@ export class Users {
     const stored = this.#passwords.known(passwordHash(password), passwords);
     if (stored === undefined) return undefined;
     const isNew = passwords.every(isStoredPassword) && scram?.[stored] !== undefined;
-    if (!isNew && !this.#isCopy) this.#renewSoon(name, password);
+    if (!isNew && !this.#isReplica) this.#rehashInBackground(name, password);
     return account;
   }
 
@@ -261,18 +267,19 @@ export class Users {
   /** Makes this the default user's only password until the database is closed. It is not stored. */
   requirePassword(password: string): void {
     const { state } = this.default.access;
-    this.#isGiven = true;
-    this.#given = [named(password)];
-    const isOther = this.#givenHash !== undefined && this.#givenHash !== passwordHash(password);
+    this.#hasConfiguredPassword = true;
+    this.#configuredPassword = [suppliedPassword(password)];
+    const isOther =
+      this.#configuredHash !== undefined && this.#configuredHash !== passwordHash(password);
     if (isOther) void this.logins.endAllOf(defaultUser);
-    this.#givenHash = passwordHash(password);
+    this.#configuredHash = passwordHash(password);
     this.#set(defaultUser, {
       ...state,
       noPassword: false,
       passwords: [passwordHash(password)],
     });
     // Clients that connected without a password lose the default user's permissions.
-    this.#tell({ account: this.default, isDeleted: false, before: state });
+    this.#notify({ account: this.default, isDeleted: false, before: state });
   }
 
   /**
@@ -289,9 +296,13 @@ export class Users {
           "start the server with --insecure",
       );
     }
-    const given = noPassword ? [] : [named(password)];
+    const given = noPassword ? [] : [suppliedPassword(password)];
     const passwords = given.map(({ sha256 }) => sha256);
-    const change = (before = everything): AccessState => ({ ...before, noPassword, passwords });
+    const change = (before = unrestrictedUserState): AccessState => ({
+      ...before,
+      noPassword,
+      passwords,
+    });
     return this.#update(defaultUser, change, given);
   }
 
@@ -300,15 +311,15 @@ export class Users {
    * durable. Rejects with INVALID_ARGUMENT for a bad rule or name, and with TOO_LARGE if there are
    * too many users.
    */
-  async change(name: string, words: readonly string[], names: RuleNames): Promise<void> {
+  async change(name: string, words: readonly string[], names: AclCommandCatalog): Promise<void> {
     const rules = joinSelectors(words);
     const change = (before: AccessState | undefined): AccessState => {
-      return rules.reduce((state, rule) => applyRule(state, rule, names), before ?? newUser);
+      return rules.reduce((state, rule) => applyRule(state, rule, names), before ?? newUserState);
     };
     return this.#update(
       name,
       change,
-      rules.flatMap((rule) => passwordNamed(rule) ?? []),
+      rules.flatMap((rule) => passwordInRule(rule) ?? []),
     );
   }
 
@@ -324,7 +335,7 @@ export class Users {
   update(
     name: string,
     change: (before: AccessState | undefined) => AccessState,
-    given: readonly NamedPassword[] = [],
+    given: readonly SuppliedPassword[] = [],
   ): Promise<void> {
     const changeAll = (before: AccessState | undefined): AccessState => {
       const changed = change(before);
@@ -338,9 +349,9 @@ export class Users {
   #update(
     name: string,
     change: (before: AccessState | undefined) => AccessState,
-    given: readonly NamedPassword[],
+    given: readonly SuppliedPassword[],
   ): Promise<void> {
-    return this.#next([name], async () => {
+    return this.#enqueue([name], async () => {
       const before = this.#accounts.get(name)?.access.state;
       const hashes = given.map(({ sha256 }) => sha256);
       const passwords = await this.#passwords.reveal(before?.passwords ?? [], hashes);
@@ -350,9 +361,9 @@ export class Users {
       checkName(name);
       const state = await this.#withKeys(changed, before, given);
       const account = await (before ? this.#store(name, state) : this.#create(name, state));
-      const isOther = shown !== undefined && hasOtherPasswords(shown, changed);
-      if (isOther && name === defaultUser) this.#givenHash = undefined;
-      this.#tell({ account, isDeleted: false, before: before ?? newUser });
+      const isOther = shown !== undefined && passwordsDiffer(shown, changed);
+      if (isOther && name === defaultUser) this.#configuredHash = undefined;
+      this.#notify({ account, isDeleted: false, before: before ?? newUserState });
       if (isOther || (before?.isOn === true && !state.isOn)) await this.logins.endAllOf(name);
     });
   }
@@ -362,11 +373,16 @@ export class Users {
    * for `password`. The password from requirePassword() is converted in memory only.
    */
   renewPasswords(name: string, password?: string): Promise<void> {
-    return this.#next([name], async () => {
+    return this.#enqueue([name], async () => {
       const state = this.#accounts.get(name)?.access.state;
       if (state === undefined) return;
-      const isGiven = this.#isGiven && name === defaultUser;
-      const given = password === undefined ? (isGiven ? this.#given : []) : [named(password)];
+      const isGiven = this.#hasConfiguredPassword && name === defaultUser;
+      const given =
+        password === undefined
+          ? isGiven
+            ? this.#configuredPassword
+            : []
+          : [suppliedPassword(password)];
       const hashes = given.map(({ sha256 }) => sha256);
       const passwords = await this.#passwords.reveal(state.passwords, hashes);
       const renewed = await this.#withKeys({ ...state, passwords }, state, given);
@@ -377,7 +393,7 @@ export class Users {
         return;
       }
       if (isGiven) {
-        this.#given = [];
+        this.#configuredPassword = [];
         this.#set(name, renewed);
       } else {
         await this.#store(name, renewed);
@@ -386,12 +402,12 @@ export class Users {
   }
 
   /** Starts rehashing in the background after a login. If that fails, a later login tries again. */
-  #renewSoon(name: string, password: string): void {
-    if ((this.#renewing.get(name) ?? 0) > this.#shard.now) return;
-    this.#renewing.set(name, Number.POSITIVE_INFINITY);
+  #rehashInBackground(name: string, password: string): void {
+    if ((this.#rehashBlockedUntil.get(name) ?? 0) > this.#shard.now) return;
+    this.#rehashBlockedUntil.set(name, Number.POSITIVE_INFINITY);
     this.renewPasswords(name, password).then(
-      () => this.#renewing.delete(name),
-      () => this.#renewing.set(name, this.#shard.now + RENEWAL_PAUSE_MS),
+      () => this.#rehashBlockedUntil.delete(name),
+      () => this.#rehashBlockedUntil.set(name, this.#shard.now + REHASH_RETRY_MS),
     );
   }
 
@@ -399,7 +415,7 @@ export class Users {
   async #withKeys(
     { scram = {}, ...changed }: AccessState,
     before: AccessState | undefined,
-    given: readonly NamedPassword[],
+    given: readonly SuppliedPassword[],
   ): Promise<AccessState> {
     const passwords = await this.#passwords.store(changed.passwords, before?.passwords ?? []);
     const keys: Record<string, string> = {};
@@ -415,7 +431,7 @@ export class Users {
 
   /** Deletes users. Resolves to the number deleted once the change is durable. */
   delete(names: readonly string[]): Promise<number> {
-    return this.#next(names, async () => {
+    return this.#enqueue(names, async () => {
       if (names.includes(defaultUser)) {
         throw new CronosError("INVALID_ARGUMENT", "The 'default' user cannot be removed");
       }
@@ -446,7 +462,7 @@ export class Users {
     return () => this.#listeners.delete(listener);
   }
 
-  #tell(change: UserChange): void {
+  #notify(change: UserChange): void {
     for (const listener of this.#listeners) listener(change);
   }
 
@@ -487,7 +503,7 @@ export class Users {
   }
 
   /** Runs `change` after all earlier changes to these users have finished. */
-  #next<T>(names: readonly string[], change: () => Promise<T>): Promise<T> {
+  #enqueue<T>(names: readonly string[], change: () => Promise<T>): Promise<T> {
     const earlier = names.map((name) => this.#changing.get(name));
     const done = Promise.all(earlier).then(change);
     const ended = done
@@ -520,6 +536,6 @@ function checkName(name: string): void {
 }
 
 /** Returns true if the user is enabled and needs no password. */
-export function isOpen({ access }: Account): boolean {
+export function isPasswordless({ access }: Account): boolean {
   return access.state.isOn && access.state.noPassword;
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { whileAllowed } from "./while-allowed.ts";
+import { iterateWhileAllowed } from "./while-allowed.ts";
 
 /** Yields one number per call of `give`. Calling return() ends a pending wait. */
 function fixture() {
@@ -15,7 +15,7 @@ function fixture() {
     },
     [Symbol.asyncIterator]: () => items,
   };
-  const allowed = whileAllowed(items, {
+  const allowed = iterateWhileAllowed(items, {
     check: () => {
       if (!isAllowed) throw new Error("Not any more");
     },
@@ -32,7 +32,7 @@ function fixture() {
   return { allowed, change, give, listeners };
 }
 
-test("whileAllowed() rejects a pending wait as soon as the permission is revoked", async () => {
+test("iterateWhileAllowed() rejects a pending wait as soon as the permission is revoked", async () => {
   const { allowed, change, give, listeners } = fixture();
   const first = allowed.next();
   change(true);
@@ -44,7 +44,7 @@ test("whileAllowed() rejects a pending wait as soon as the permission is revoked
   assert.equal(listeners.size, 0);
 });
 
-test("whileAllowed() stops listening for changes after return()", async () => {
+test("iterateWhileAllowed() stops listening for changes after return()", async () => {
   const { allowed, listeners } = fixture();
   assert.equal(listeners.size, 1);
   await allowed.return?.();

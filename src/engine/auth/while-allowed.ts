@@ -1,6 +1,6 @@
 /** Ends an open stream when the permission to read it is revoked. */
 
-export interface Permission {
+export interface RevocablePermission {
   /** Throws if the caller may no longer read the stream. */
   check(): void;
   /**
@@ -13,9 +13,9 @@ export interface Permission {
  * Wraps an iterator so that `check` runs before each item and after each permission change. If
  * `check` throws, the iteration fails immediately with that error.
  */
-export function whileAllowed<T>(
+export function iterateWhileAllowed<T>(
   items: AsyncIterableIterator<T>,
-  { check, onChange }: Permission,
+  { check, onChange }: RevocablePermission,
 ): AsyncIterableIterator<T> {
   let refusal: { readonly error: unknown } | undefined;
   const forget = onChange(() => {

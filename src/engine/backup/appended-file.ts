@@ -5,14 +5,14 @@ import type { Disk, DiskFile } from "../../ports/disk.ts";
  * The number of bytes written and synced at a time. Without these syncs, dirty pages would
  * accumulate, and a server syncing its log on the same disk would wait for hundreds of megabytes.
  */
-const CALL_BYTES = 1024 * 1024;
+const BUFFER_BYTES = 1024 * 1024;
 
 export class AppendedFile {
   readonly #disk: Disk;
   readonly #file: DiskFile;
   /** Double buffering: one buffer is filled while the other is being written. */
-  #filling = Buffer.allocUnsafeSlow(CALL_BYTES);
-  #other = Buffer.allocUnsafeSlow(CALL_BYTES);
+  #filling = Buffer.allocUnsafeSlow(BUFFER_BYTES);
+  #other = Buffer.allocUnsafeSlow(BUFFER_BYTES);
   #filled = 0;
   #position = 0;
   #writing: Promise<void> = Promise.resolve();
@@ -38,11 +38,11 @@ export class AppendedFile {
    */
   async append(bytes: Uint8Array): Promise<void> {
     for (let at = 0; at < bytes.length;) {
-      const part = bytes.subarray(at, at + CALL_BYTES - this.#filled);
+      const part = bytes.subarray(at, at + BUFFER_BYTES - this.#filled);
       this.#filling.set(part, this.#filled);
       this.#filled += part.length;
       at += part.length;
-      if (this.#filled === CALL_BYTES) await this.#beginWrite();
+      if (this.#filled === BUFFER_BYTES) await this.#beginWrite();
     }
   }
 

@@ -23,11 +23,11 @@ import { epoch } from "../../base/ids.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 
 /** The usual size of a block's content. It is a multiple of every LMDB page size. */
-export const pieceBytes = 256 * 1024;
+export const backupBlockBytes = 256 * 1024;
 const contentBytesMax = 1024 * 1024;
 const magic = Buffer.from("CRNSBKUP", "latin1");
 const formatVersions = { one: 1, shards: 2 } as const;
-export type BackupOf = keyof typeof formatVersions;
+export type BackupLayout = keyof typeof formatVersions;
 const headBytes = 16;
 const blockHeadBytes = 12;
 const positionBytes = 32;
@@ -57,7 +57,7 @@ export type BackupBlock =
 export class BlockEncoder {
   #chain = 0;
 
-  head(of: BackupOf = "one"): Buffer {
+  head(of: BackupLayout = "one"): Buffer {
     const bytes = Buffer.alloc(headBytes);
     magic.copy(bytes);
     bytes.writeUInt32LE(formatVersions[of], 8);
@@ -97,11 +97,11 @@ export async function* decodeBlocks(
       return new CronosError("CORRUPTION", text, { details: { file: name, offset } });
     };
     const head = Buffer.from(await source.take(blockHeadBytes));
-    if (head.length < blockHeadBytes) throw cutError(name, source.offset);
+    if (head.length < blockHeadBytes) throw truncatedError(name, source.offset);
     const length = head.readUInt32LE(4);
     if (length > contentBytesMax) throw damaged(`a block cannot have ${length} bytes`);
     const content = await source.take(length);
-    if (content.length < length) throw cutError(name, source.offset);
+    if (content.length < length) throw truncatedError(name, source.offset);
     chain = crc32(head.subarray(4), chain);
     if (length > 0) chain = crc32(content, chain);
     if (chain !== head.readUInt32LE(0)) throw damaged("a checksum is wrong");
@@ -121,7 +121,7 @@ export async function* decodeBlocks(
 
 function checkedHead(head: Buffer, name: string): number {
   if (head.length > 0 && head.length < headBytes && magic.equals(head.subarray(0, magic.length))) {
-    throw cutError(name, head.length);
+    throw truncatedError(name, head.length);
   }
   if (head.length < headBytes || !magic.equals(head.subarray(0, magic.length))) {
     const state = head.length === 0 ? "it is empty" : "its header is wrong";
@@ -138,7 +138,7 @@ function checkedHead(head: Buffer, name: string): number {
   throw new CronosError("INVALID_ARGUMENT", `Backup ${name} has format ${version}: ${expected}`);
 }
 
-function cutError(name: string, offset: number): CronosError {
+function truncatedError(name: string, offset: number): CronosError {
   const text = `Backup ${name} is incomplete: it is truncated after ${offset} bytes`;
   return new CronosError("CORRUPTION", text, { details: { file: name, offset } });
 }
@@ -168,7 +168,7 @@ function decodeContent(kind: number, content: Buffer): BackupBlock | undefined {
       return { kind: "file", path: content.toString() };
     case kinds.log:
       if (content.length !== positionBytes) return undefined;
-      return { kind: "log", before: decodePosition(content), needed: numberBehind(content) };
+      return { kind: "log", before: decodePosition(content), needed: trailingNumber(content) };
     case kinds.bytes:
       return { kind: "bytes", bytes: content };
     case kinds.shard:
@@ -176,7 +176,7 @@ function decodeContent(kind: number, content: Buffer): BackupBlock | undefined {
     case kinds["shard end"]:
     case kinds.end: {
       if (content.length !== positionBytes) return undefined;
-      const about = { last: decodePosition(content), time: numberBehind(content) };
+      const about = { last: decodePosition(content), time: trailingNumber(content) };
       return { kind: kind === kinds.end ? "end" : "shard end", ...about };
     }
     case kinds.failed:
@@ -209,7 +209,7 @@ function decodePosition(bytes: Buffer): LogPosition {
   };
 }
 
-function numberBehind(bytes: Buffer): number {
+function trailingNumber(bytes: Buffer): number {
   return Number(bytes.readBigUInt64LE(24));
 }
 

@@ -4,7 +4,7 @@ import { positionOfNewLog } from "../../log/segments/open-segments.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
-import { blocksOfShards } from "./blocks-of-shards.ts";
+import { shardedBackupBlocks } from "./blocks-of-shards.ts";
 import type { ShardLogs } from "./blocks-of-shards.ts";
 import type { BackupEnd } from "./increment.ts";
 
@@ -33,7 +33,11 @@ async function shown(how: {
   const disk = new SimulatedDisk(new SeededRandom(1));
   const words: unknown[] = [];
   try {
-    for await (const block of blocksOfShards({ dataDir: "d", further: [1], since }, logs, disk)) {
+    for await (const block of shardedBackupBlocks(
+      { dataDir: "d", further: [1], since },
+      logs,
+      disk,
+    )) {
       words.push(block.kind === "shard" ? block.shard : block.kind);
     }
   } finally {
@@ -45,12 +49,12 @@ async function shown(how: {
 const start = { index: 0, chain: positionOfNewLog.chain };
 const since = { ...start, further: [{ ...start, shard: 1 }] };
 
-test("blocksOfShards() yields stores before logs, and no stores in an incremental backup", async () => {
+test("shardedBackupBlocks() yields stores before logs, and no stores in an incremental backup", async () => {
   assert.equal(await shown({}), "1,0,1,log,shard end,0,log,end");
   assert.equal(await shown({ since }), "1,log,shard end,0,log,end");
 });
 
-test("blocksOfShards() reports which shard does not match the previous backup", async () => {
+test("shardedBackupBlocks() reports which shard does not match the previous backup", async () => {
   const cases = [
     [{ later: [1, 2] }, /Shards were added or removed meanwhile/],
     [{ since: start }, /has the shards 0, 1, but the previous backup has one shard: make a full/],

@@ -14,18 +14,23 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { shardDirectory } from "../layout/directories.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
-import { checkSameShards, continuing, endOfShard, shownShards } from "./increment.ts";
+import {
+  checkSameShards,
+  incrementalBlocks,
+  lastRecordOfShard,
+  formatShards,
+} from "./increment.ts";
 import type { BackupEnd } from "./increment.ts";
-import { storeBlocks } from "./store-blocks.ts";
+import { storeFileBlocks } from "./store-blocks.ts";
 
-export interface ShardsBackup {
+export interface ShardedBackupOptions {
   readonly dataDir: string;
   /** The numbers of all shards except the meta shard. */
   readonly further: readonly number[];
   readonly since?: BackupEnd | undefined;
 }
 
-export interface HeldShard<Log> {
+export interface HeldShardLog<Log> {
   readonly log: Log;
   /** The backup contains the records after this index. */
   readonly after: number;
@@ -37,7 +42,7 @@ export interface HeldShard<Log> {
  * Opens a log for reading up to the cut. It is called just before the log is copied, because the
  * log may have been trimmed since the cut was chosen.
  */
-export type CutLog = () => Promise<{
+export type ReadLogToCut = () => Promise<{
   /** The index of the oldest record still in the log. */
   readonly first: number;
   /** The log's blocks, from the "log" block to the "end" block. */
@@ -53,22 +58,22 @@ export interface ShardLogs<Log> {
   /** Reads the store from another node. Returns undefined if it is in the local data directory. */
   remoteStore?(log: Log): StorePieces | undefined;
   /** Chooses a consistent cut that includes every write acknowledged so far. */
-  cut(all: readonly HeldShard<Log>[]): Promise<readonly CutLog[]>;
+  cut(all: readonly HeldShardLog<Log>[]): Promise<readonly ReadLogToCut[]>;
   /** Returns the current numbers of all shards except the meta shard. */
   further(): Promise<readonly number[]>;
 }
 
-export async function* blocksOfShards<Log>(
-  { dataDir, further, since }: ShardsBackup,
+export async function* shardedBackupBlocks<Log>(
+  { dataDir, further, since }: ShardedBackupOptions,
   logs: ShardLogs<Log>,
   disk: Disk,
 ): AsyncGenerator<BackupBlock, void> {
   checkSameShards(further, since);
   const shards = [...further, META_SHARD];
-  const ends = shards.map((shard) => since && must(endOfShard(since, shard)));
+  const ends = shards.map((shard) => since && must(lastRecordOfShard(since, shard)));
   const held: Log[] = [];
   try {
-    const all: HeldShard<Log>[] = [];
+    const all: HeldShardLog<Log>[] = [];
     for (const [at, shard] of shards.entries()) {
       const after = ends[at]?.index;
       const log = await logs.hold(shard, after);
@@ -78,19 +83,20 @@ export async function* blocksOfShards<Log>(
       if (after !== undefined) all.push({ log, after, needed: 0 });
       else {
         yield { kind: "shard", shard };
-        const store = logs.remoteStore?.(log) ?? storeBlocks(shardDirectory(dataDir, shard), disk);
+        const store =
+          logs.remoteStore?.(log) ?? storeFileBlocks(shardDirectory(dataDir, shard), disk);
         const { min, max } = yield* store;
         all.push({ log, after: min, needed: max });
       }
     }
     const cut = await logs.cut(all);
-    if (shownShards(await logs.further()) !== shownShards(further)) {
+    if (formatShards(await logs.further()) !== formatShards(further)) {
       throw new CronosError("CONFLICT", "Shards were added or removed meanwhile");
     }
     for (const [at, shard] of shards.entries()) {
       const { first, blocks } = await must(cut[at])();
       const end = ends[at];
-      yield* logOfShard(shard, end ? continuing(blocks, { first, since: end }) : blocks);
+      yield* logOfShard(shard, end ? incrementalBlocks(blocks, { first, since: end }) : blocks);
     }
   } finally {
     for (const log of held) await logs.release(log);

@@ -17,7 +17,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 
-const PATIENCE_MS_MAX = 60_000;
+const TIMEOUT_MS = 60_000;
 const ROUND_MS = 10;
 
 export interface TimedRecord {
@@ -42,7 +42,7 @@ export async function causalCut(logs: readonly GrowingLog[], clock: Clock): Prom
   let cut = await Promise.all(logs.map((log) => log.newest(Infinity)));
   // The newest timestamp that each log added to the cut in the last round.
   let times = cut.map(({ time }) => time);
-  const deadline = clock.monotonic() + PATIENCE_MS_MAX;
+  const deadline = clock.monotonic() + TIMEOUT_MS;
   for (;;) {
     const before = cut;
     const grown = before.map((last, at) => {
@@ -52,7 +52,7 @@ export async function causalCut(logs: readonly GrowingLog[], clock: Clock): Prom
     cut = await Promise.all(grown);
     times = cut.map((last, at) => (last === before[at] ? -Infinity : last.time));
     if (times.every((time) => time === -Infinity)) return cut.map(({ index }) => index);
-    if (clock.monotonic() > deadline) throw timeStandsStill(Math.max(...times));
+    if (clock.monotonic() > deadline) throw stalledTimeError(Math.max(...times));
     await sleep(clock, ROUND_MS);
   }
 }
@@ -73,7 +73,7 @@ async function lastUntil(log: GrowingLog, from: TimedRecord, time: number): Prom
   return low;
 }
 
-function timeStandsStill(time: number): CronosError {
+function stalledTimeError(time: number): CronosError {
   const state = `The shards have no consistent point in time before ${new Date(time).toISOString()}`;
   const way = "a clock is or was ahead. Compare the clocks of the nodes, and try again";
   return new CronosError("UNAVAILABLE", `${state}: ${way}`);

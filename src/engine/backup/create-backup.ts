@@ -14,13 +14,13 @@ import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { readLogEnd } from "../../log/segments/log-end.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
 import { encodeBackup } from "./encode-backup.ts";
-import { checkSameShards, continuing } from "./increment.ts";
+import { checkSameShards, incrementalBlocks } from "./increment.ts";
 import type { BackupEnd } from "./increment.ts";
-import { storeBlocks } from "./store-blocks.ts";
-import { furtherShards, isShardedNode } from "../layout/directories.ts";
-import { recordBlocks } from "./record-blocks.ts";
+import { storeFileBlocks } from "./store-blocks.ts";
+import { listNonMetaShards, isShardedNode } from "../layout/directories.ts";
+import { logRecordBlocks } from "./record-blocks.ts";
 import type { BackupParts } from "./record-blocks.ts";
-import { shardBlocks } from "./shard-blocks.ts";
+import { localShardBlocks } from "./shard-blocks.ts";
 import { stoppedShardBlocks } from "./stopped-shard-blocks.ts";
 
 export type { BackupParts };
@@ -40,7 +40,7 @@ export async function createBackup(
     const text = `${dataDir} is only one shard of a database: name ${whole}, for all of them`;
     throw new CronosError("INVALID_ARGUMENT", text, { details: { dataDir } });
   }
-  const further = await furtherShards(parts.disk, dataDir);
+  const further = await listNonMetaShards(parts.disk, dataDir);
   const directory = await findLogDirectory(parts.disk, dataDir);
   if (further.length > 0 || (await isShardedNode(parts.disk, dataDir))) {
     if (directory === undefined && (await parts.disk.exists(`${dataDir}/node`))) {
@@ -48,7 +48,7 @@ export async function createBackup(
       return encodeBackup(await stoppedShardBlocks(dataDir, parts.disk), "shards");
     }
     checkSameShards(further, since);
-    return encodeBackup(shardBlocks({ dataDir, further, since }, parts), "shards");
+    return encodeBackup(localShardBlocks({ dataDir, further, since }, parts), "shards");
   }
   if (directory !== undefined) {
     checkSameShards(further, since);
@@ -77,13 +77,13 @@ async function* databaseBlocks(
   try {
     await segments.follow();
     if (since === undefined) {
-      const { min, max } = yield* storeBlocks(dataDir, parts.disk);
+      const { min, max } = yield* storeFileBlocks(dataDir, parts.disk);
       return yield* logBlocks(segments, parts, { after: min, needed: max });
     }
     const [first = 0] = segments.indexes;
     // No record is required: a log that ends before `since` is not damaged, but a different log.
     const blocks = logBlocks(segments, parts, { after: since.index, needed: 0 });
-    yield* continuing(blocks, { first, since });
+    yield* incrementalBlocks(blocks, { first, since });
   } finally {
     await segments.close();
   }
@@ -95,7 +95,7 @@ async function* databaseBlocks(
  */
 async function* nodeBlocks(dataDir: string, parts: BackupParts): AsyncGenerator<BackupBlock, void> {
   const { position } = await readShutdownPosition(parts.disk, dataDir);
-  const { min, max } = yield* storeBlocks(dataDir, parts.disk);
+  const { min, max } = yield* storeFileBlocks(dataDir, parts.disk);
   // The node may have been started meanwhile.
   const after = await readShutdownPosition(parts.disk, dataDir);
   if (min !== position.index || max !== position.index || after.position.index !== min) {
@@ -114,5 +114,5 @@ async function* logBlocks(
   const time = clock.now();
   const known = (await readLogEnd(disk, segments.directory)) ?? 0;
   const range = { after, needed, target: Math.max(known, needed), untilTime: time };
-  yield { kind: "end", last: yield* recordBlocks(segments, clock, range), time };
+  yield { kind: "end", last: yield* logRecordBlocks(segments, clock, range), time };
 }

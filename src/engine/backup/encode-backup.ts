@@ -1,13 +1,13 @@
 /** Turns a stream of backup blocks into the bytes of a backup file. */
 import { toCronosError } from "../../base/errors.ts";
 import { SliceCounter, yieldToEventLoop } from "../../store/runs/slices.ts";
-import { BlockEncoder, pieceBytes } from "./backup-blocks.ts";
-import type { BackupBlock, BackupOf } from "./backup-blocks.ts";
+import { BlockEncoder, backupBlockBytes } from "./backup-blocks.ts";
+import type { BackupBlock, BackupLayout } from "./backup-blocks.ts";
 
 /** Encodes the blocks. If reading them fails, the error is written as the final block. */
 export async function* encodeBackup(
   blocks: AsyncIterable<BackupBlock>,
-  of: BackupOf = "one",
+  of: BackupLayout = "one",
 ): AsyncGenerator<Uint8Array, void> {
   const encoder = new BlockEncoder();
   yield encoder.head(of);
@@ -19,24 +19,26 @@ export async function* encodeBackup(
 }
 
 /** Returns the bytes of a backup that failed before it could start. */
-export function failedBackup(error: unknown): Uint8Array[] {
+export function encodeFailedBackup(error: unknown): Uint8Array[] {
   const encoder = new BlockEncoder();
   const reason = toCronosError(error).message;
   return [encoder.head(), ...encoder.encode({ kind: "failed", reason })];
 }
 
 /** Regroups a byte stream into chunks of a fixed size, all of which reuse one buffer. */
-export async function* packed(chunks: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+export async function* fixedSizeChunks(
+  chunks: AsyncIterable<Uint8Array>,
+): AsyncGenerator<Uint8Array, void> {
   const slices = new SliceCounter();
-  const piece = Buffer.allocUnsafeSlow(pieceBytes);
+  const piece = Buffer.allocUnsafeSlow(backupBlockBytes);
   let filled = 0;
   for await (const chunk of chunks) {
     for (let at = 0; at < chunk.length;) {
-      const part = chunk.subarray(at, at + pieceBytes - filled);
+      const part = chunk.subarray(at, at + backupBlockBytes - filled);
       piece.set(part, filled);
       filled += part.length;
       at += part.length;
-      if (filled < pieceBytes) continue;
+      if (filled < backupBlockBytes) continue;
       yield piece;
       filled = 0;
     }

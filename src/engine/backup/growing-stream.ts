@@ -11,23 +11,23 @@ import type { ShardStream } from "../../log/jetstream/shard-stream.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { GrowingLog, TimedRecord } from "./causal-cut.ts";
-import { extentOf } from "./node-log-blocks.ts";
+import { readLogExtent } from "./node-log-blocks.ts";
 import type { LogExtent } from "./node-log-blocks.ts";
 
-const LOOKS = 4;
-const LOOK_MS = 25;
+const POLLS = 4;
+const POLL_MS = 25;
 
-export class GrowingStream implements GrowingLog {
+export class GrowingStreamLog implements GrowingLog {
   readonly #stream: ShardStream;
   readonly #clock: Clock;
-  readonly #heard: () => Promise<number>;
+  readonly #knownIndex: () => Promise<number>;
   #extent: LogExtent | undefined;
 
   /** `knownIndex` returns the index of the newest record that this node knows of. */
   constructor(stream: ShardStream, clock: Clock, heard: () => Promise<number>) {
     this.#stream = stream;
     this.#clock = clock;
-    this.#heard = heard;
+    this.#knownIndex = heard;
   }
 
   /** The index of the oldest record, as of the last poll. */
@@ -36,13 +36,13 @@ export class GrowingStream implements GrowingLog {
   }
 
   async newest(time: number): Promise<TimedRecord> {
-    const heard = await this.#heard();
+    const heard = await this.#knownIndex();
     for (let looks = 1; ; looks++) {
       const known = Math.max(heard, this.#extent?.head.index ?? 0);
-      this.#extent = await extentOf({ stream: this.#stream }, this.#clock, known);
+      this.#extent = await readLogExtent({ stream: this.#stream }, this.#clock, known);
       const { head } = this.#extent;
-      if (head.time > time || looks === LOOKS) return head;
-      await sleep(this.#clock, LOOK_MS);
+      if (head.time > time || looks === POLLS) return head;
+      await sleep(this.#clock, POLL_MS);
     }
   }
 

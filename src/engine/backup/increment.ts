@@ -6,13 +6,13 @@ import type { BackupBlock } from "./backup-blocks.ts";
 
 type LastRecord = Pick<LogPosition, "index" | "chain">;
 
-export interface ShardEnd extends LastRecord {
+export interface ShardBackupEnd extends LastRecord {
   readonly shard: number;
 }
 
 /** The last record of a backup's meta shard and, in `further`, of each of its other shards. */
 export interface BackupEnd extends LastRecord {
-  readonly further?: readonly ShardEnd[];
+  readonly further?: readonly ShardBackupEnd[];
 }
 
 /**
@@ -20,7 +20,7 @@ export interface BackupEnd extends LastRecord {
  * Throws OUT_OF_RANGE if records after `since` have been trimmed, and INVALID_ARGUMENT if the log
  * does not contain the previous backup's last record.
  */
-export async function* continuing(
+export async function* incrementalBlocks(
   blocks: AsyncIterable<BackupBlock>,
   { first, since }: { readonly first: number; readonly since: LastRecord },
 ): AsyncGenerator<BackupBlock, void> {
@@ -34,24 +34,24 @@ export async function* continuing(
 /** Throws INVALID_ARGUMENT unless the previous backup has exactly these non-meta shards. */
 export function checkSameShards(further: readonly number[], since: BackupEnd | undefined): void {
   if (since === undefined) return;
-  const now = shownShards(further);
-  const before = shownShards(shardsOf(since));
+  const now = formatShards(further);
+  const before = formatShards(nonMetaShardsOf(since));
   if (now === before) return;
   const state = `The database has ${now}, but the previous backup has ${before}`;
   throw new CronosError("INVALID_ARGUMENT", `${state}: make a full backup`);
 }
 
 /** Returns a shard's last record in the backup, or undefined if the backup lacks that shard. */
-export function endOfShard(end: BackupEnd, shard: number): LastRecord | undefined {
+export function lastRecordOfShard(end: BackupEnd, shard: number): LastRecord | undefined {
   return shard === META_SHARD ? end : end.further?.find((each) => each.shard === shard);
 }
 
-export function shardsOf({ further = [] }: Pick<BackupEnd, "further">): number[] {
+export function nonMetaShardsOf({ further = [] }: Pick<BackupEnd, "further">): number[] {
   return further.map(({ shard }) => shard);
 }
 
 /** Formats a set of shards for messages. The result does not depend on their order. */
-export function shownShards(further: readonly number[]): string {
+export function formatShards(further: readonly number[]): string {
   if (further.length === 0) return "one shard";
   return `the shards ${[META_SHARD, ...further].sort((a, b) => a - b).join(", ")}`;
 }

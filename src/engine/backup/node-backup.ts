@@ -7,13 +7,13 @@
  * that any leader acknowledged before it began.
  */
 import type { BackupBlock } from "./backup-blocks.ts";
-import { encodeBackup, failedBackup } from "./encode-backup.ts";
-import { checkSameShards, continuing } from "./increment.ts";
+import { encodeBackup, encodeFailedBackup } from "./encode-backup.ts";
+import { checkSameShards, incrementalBlocks } from "./increment.ts";
 import type { BackupEnd } from "./increment.ts";
-import { extentOf, nodeLogBlocks, overtaken } from "./node-log-blocks.ts";
+import { readLogExtent, nodeLogBlocks, explainTrimmedLog } from "./node-log-blocks.ts";
 import { nodeShardBlocks } from "./node-shard-blocks.ts";
 import type { NodeBackupParts, NodeShard } from "./node-shard-blocks.ts";
-import { storeBlocks } from "./store-blocks.ts";
+import { storeFileBlocks } from "./store-blocks.ts";
 
 export type { NodeBackupParts };
 
@@ -30,7 +30,7 @@ export async function* createNodeBackup(
   try {
     further = (await parts.further?.()) ?? [];
   } catch (error) {
-    return yield* failedBackup(error);
+    return yield* encodeFailedBackup(error);
   }
   if (further.length > 0) {
     return yield* encodeBackup(nodeShardBlocks({ dataDir, further, since }, parts), "shards");
@@ -44,12 +44,12 @@ async function* allBlocks(
 ): AsyncGenerator<BackupBlock, void> {
   const log = holdLog();
   try {
-    const { min, max } = yield* storeBlocks(dataDir, disk);
+    const { min, max } = yield* storeFileBlocks(dataDir, disk);
     const needed = Math.max(max, log.wholeFrom);
-    const extent = await extentOf(log, clock, Math.max(needed, log.newest));
+    const extent = await readLogExtent(log, clock, Math.max(needed, log.newest));
     yield* nodeLogBlocks({ log, clock, extent }, { after: min, needed, to: extent.head.index });
   } catch (error) {
-    throw overtaken(error);
+    throw explainTrimmedLog(error);
   } finally {
     log.release();
   }
@@ -62,11 +62,11 @@ async function* newerBlocks(
   checkSameShards([], since);
   const log = holdLog(since.index);
   try {
-    const extent = await extentOf(log, clock, log.newest);
+    const extent = await readLogExtent(log, clock, log.newest);
     const to = extent.head.index;
     const range = { after: Math.min(since.index, to), needed: 0, to };
     const first = extent.runs?.first ?? 1;
-    yield* continuing(nodeLogBlocks({ log, clock, extent }, range), { first, since });
+    yield* incrementalBlocks(nodeLogBlocks({ log, clock, extent }, range), { first, since });
   } finally {
     log.release();
   }

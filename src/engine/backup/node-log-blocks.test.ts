@@ -6,7 +6,7 @@ import { openStreamLog } from "../../log/jetstream/jetstream-log.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { encodeBackup } from "./encode-backup.ts";
-import { extentOf, nodeLogBlocks } from "./node-log-blocks.ts";
+import { readLogExtent, nodeLogBlocks } from "./node-log-blocks.ts";
 import { readBackup } from "./read-backup.ts";
 
 test("nodeLogBlocks() can end at any record, including the one before the stream starts", async () => {
@@ -17,7 +17,7 @@ test("nodeLogBlocks() can end at any record, including the one before the stream
   const writer = await untilSettled(clock, openStreamLog(options));
   const log = { stream, wholeFrom: 0, newest: 0, release: () => {} };
   const read = async (after: number, to: number) => {
-    const extent = await untilSettled(clock, extentOf(log, clock, to));
+    const extent = await untilSettled(clock, readLogExtent(log, clock, to));
     const chunks = encodeBackup(
       nodeLogBlocks({ log, clock, extent }, { after, needed: after, to }),
     );

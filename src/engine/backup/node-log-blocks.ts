@@ -13,13 +13,13 @@ import { positionAfter } from "../../log/segments/segment-scanner.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
-import { packed } from "./encode-backup.ts";
+import { fixedSizeChunks } from "./encode-backup.ts";
 
 /** How often to poll while NATS reports no log end or a stale one. An election takes 10 s. */
-const LOOKS_MAX = 150;
-const LOOK_MS = 200;
+const POLLS_MAX = 150;
+const POLL_MS = 200;
 
-const nothingYet: LogPosition = { index: 0, chain: 0, time: 0, epoch: epoch(0) };
+const emptyLogPosition: LogPosition = { index: 0, chain: 0, time: 0, epoch: epoch(0) };
 
 /** The range of records that the log currently contains. */
 export interface LogExtent {
@@ -32,18 +32,18 @@ export interface LogExtent {
 }
 
 /** Polls the NATS servers until they report a log that includes the record `known`. */
-export async function extentOf(
+export async function readLogExtent(
   { stream }: Pick<HeldLog, "stream">,
   clock: Clock,
   known: number,
 ): Promise<LogExtent> {
   let problem = "";
-  for (let looks = 0; looks < LOOKS_MAX && !stream.isClosed(); looks++) {
+  for (let looks = 0; looks < POLLS_MAX && !stream.isClosed(); looks++) {
     const time = clock.now();
     try {
       const tail = await readTail(stream, clock);
       const { index, crc: chain } = endOfLog(tail);
-      const head = tail.head ? positionAfter(tail.head) : { ...nothingYet, index, chain };
+      const head = tail.head ? positionAfter(tail.head) : { ...emptyLogPosition, index, chain };
       if (index >= known) return { runs: await runsOfTail(stream, clock, tail), head, time };
       problem = `it ends with record ${index}, before ${known}`;
     } catch (error) {
@@ -52,7 +52,7 @@ export async function extentOf(
       if (!mayPass) throw error;
       problem = error.message;
     }
-    await sleep(clock, LOOK_MS);
+    await sleep(clock, POLL_MS);
   }
   throw new CronosError("UNAVAILABLE", `Cannot read the log of the cluster: ${problem}`);
 }
@@ -66,7 +66,7 @@ export async function* nodeLogBlocks(
 ): AsyncGenerator<BackupBlock, void> {
   const { runs, head, time } = extent;
   // The stream may still be empty if an existing database was moved into the cluster.
-  let before = head.index === to ? head : nothingYet;
+  let before = head.index === to ? head : emptyLogPosition;
   let last = before;
   async function* bytes(): AsyncGenerator<Uint8Array, void> {
     if (runs === undefined) return;
@@ -81,7 +81,7 @@ export async function* nodeLogBlocks(
     }
   }
   let isBegun = false;
-  for await (const piece of packed(bytes())) {
+  for await (const piece of fixedSizeChunks(bytes())) {
     if (!isBegun) yield { kind: "log", before, needed };
     isBegun = true;
     yield { kind: "bytes", bytes: piece };
@@ -95,12 +95,12 @@ export async function* nodeLogBlocks(
  * serve as upper bounds.
  */
 function positionBefore({ record, chain }: DecodedRecord): LogPosition {
-  if (record.index === 1) return nothingYet;
+  if (record.index === 1) return emptyLogPosition;
   return { index: record.index - 1, chain, time: record.time, epoch: record.epoch };
 }
 
 /** Rewrites an OUT_OF_RANGE error from a full backup to explain that the log was trimmed. */
-export function overtaken(cause: unknown): unknown {
+export function explainTrimmedLog(cause: unknown): unknown {
   if (!isCronosError(cause, "OUT_OF_RANGE")) return cause;
   const state = "The cluster's log was trimmed during the backup";
   const way = "let all nodes keep more with --log-keep";

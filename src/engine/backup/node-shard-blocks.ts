@@ -7,11 +7,16 @@ import { must } from "../../base/assert.ts";
 import type { HeldLog } from "../../cluster/log-holds.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
-import { blocksOfShards } from "./blocks-of-shards.ts";
-import type { CutLog, HeldShard, ShardLogs, ShardsBackup } from "./blocks-of-shards.ts";
+import { shardedBackupBlocks } from "./blocks-of-shards.ts";
+import type {
+  ReadLogToCut,
+  HeldShardLog,
+  ShardLogs,
+  ShardedBackupOptions,
+} from "./blocks-of-shards.ts";
 import { causalCut } from "./causal-cut.ts";
-import { GrowingStream } from "./growing-stream.ts";
-import { extentOf, nodeLogBlocks, overtaken } from "./node-log-blocks.ts";
+import { GrowingStreamLog } from "./growing-stream.ts";
+import { readLogExtent, nodeLogBlocks, explainTrimmedLog } from "./node-log-blocks.ts";
 import type { BackupParts } from "./record-blocks.ts";
 
 export interface NodeShard {
@@ -33,7 +38,7 @@ interface Hold {
 }
 
 export async function* nodeShardBlocks(
-  backup: Omit<ShardsBackup, "further"> & { readonly further: readonly NodeShard[] },
+  backup: Omit<ShardedBackupOptions, "further"> & { readonly further: readonly NodeShard[] },
   parts: NodeBackupParts,
 ): AsyncGenerator<BackupBlock, void> {
   const isFull = backup.since === undefined;
@@ -54,9 +59,9 @@ export async function* nodeShardBlocks(
     further: async () => numbersOf((await parts.further?.()) ?? []),
   };
   try {
-    yield* blocksOfShards({ ...backup, further: numbersOf(backup.further) }, logs, parts.disk);
+    yield* shardedBackupBlocks({ ...backup, further: numbersOf(backup.further) }, logs, parts.disk);
   } catch (error) {
-    throw isFull ? overtaken(error) : error;
+    throw isFull ? explainTrimmedLog(error) : error;
   }
 }
 
@@ -64,13 +69,13 @@ function numbersOf(shards: readonly NodeShard[]): number[] {
   return shards.map(({ shard }) => shard).sort((a, b) => a - b);
 }
 
-class StreamLog extends GrowingStream {
+class StreamLog extends GrowingStreamLog {
   readonly #held: HeldLog;
   readonly #clock: Clock;
   readonly #after: number;
   readonly #needed: number;
 
-  constructor({ log, after, needed }: HeldShard<Hold>, clock: Clock, isFull: boolean) {
+  constructor({ log, after, needed }: HeldShardLog<Hold>, clock: Clock, isFull: boolean) {
     const least = isFull ? Math.max(needed, log.held.wholeFrom) : needed;
     super(log.held.stream, clock, async () => {
       const heard = await log.again();
@@ -83,8 +88,8 @@ class StreamLog extends GrowingStream {
     this.#needed = least;
   }
 
-  async upTo(to: number, time: number): ReturnType<CutLog> {
-    const extent = { ...(await extentOf(this.#held, this.#clock, to)), time };
+  async upTo(to: number, time: number): ReturnType<ReadLogToCut> {
+    const extent = { ...(await readLogExtent(this.#held, this.#clock, to)), time };
     // If the log ends before the previous backup, its last record identifies it as a different log.
     const after = Math.min(this.#after, to);
     const source = { log: this.#held, clock: this.#clock, extent };

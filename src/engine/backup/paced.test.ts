@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { paced } from "./paced.ts";
+import { throttleChunks } from "./paced.ts";
 
-test("paced() yields all chunks at no more than 200 KiB per millisecond", async () => {
+test("throttleChunks() yields all chunks at no more than 200 KiB per millisecond", async () => {
   let nowMs = 0;
   const clock = {
     monotonic: () => nowMs,
@@ -16,7 +16,7 @@ test("paced() yields all chunks at no more than 200 KiB per millisecond", async 
     for (let n = 0; n < 1000; n++) yield Buffer.alloc(64 * 1024);
   }
   let bytes = 0;
-  for await (const chunk of paced(chunks(), clock)) bytes += chunk.length;
+  for await (const chunk of throttleChunks(chunks(), clock)) bytes += chunk.length;
   assert.equal(bytes, 1000 * 64 * 1024);
   assert.ok(nowMs > 310 && nowMs <= 320, `${nowMs} ms`);
 });

@@ -10,7 +10,7 @@ const WAIT_MS_MIN = 2;
 /**
  * Passes chunks through at no more than BYTES_PER_MS. A slow period does not allow a burst later.
  */
-export async function* paced(
+export async function* throttleChunks(
   chunks: AsyncIterable<Uint8Array>,
   clock: Pick<Clock, "monotonic" | "after">,
 ): AsyncGenerator<Uint8Array, void> {

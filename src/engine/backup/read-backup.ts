@@ -13,8 +13,8 @@ import type { LogPosition } from "../../log/segments/segment-format.ts";
 import { positionAfter } from "../../log/segments/segment-scanner.ts";
 import { decodeBlocks } from "./backup-blocks.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
-import { endOfShard, shardsOf, shownShards } from "./increment.ts";
-import type { BackupEnd, ShardEnd } from "./increment.ts";
+import { lastRecordOfShard, nonMetaShardsOf, formatShards } from "./increment.ts";
+import type { BackupEnd, ShardBackupEnd } from "./increment.ts";
 
 /** The only paths that a restore may write, whatever the backup contains. */
 const storePath = /^store\/(?:base\.mdb|runs\/(?:manifest|\d{1,16}\.run))$/;
@@ -44,7 +44,7 @@ export interface BackupSummary {
   /** The newest record in the backup. With several shards, it is the meta shard's. */
   readonly last: LogPosition;
   /** The newest record of each non-meta shard. */
-  readonly further: readonly ShardEnd[];
+  readonly further: readonly ShardBackupEnd[];
   /** Any point in time between `from` and `until` (Unix ms) can be restored. */
   readonly from: number;
   readonly until: number;
@@ -86,14 +86,14 @@ export async function readBackups(
   return must(all);
 }
 
-interface BackupPlace {
+interface ChainContext {
   readonly receiver?: BackupReceiver | undefined;
   readonly previous?: PreviousBackup | undefined;
   /** True when reading a chain, whose first backup must be a full backup. */
   readonly isOfMany?: boolean;
 }
 
-async function read({ name, chunks }: NamedBackup, place: BackupPlace): Promise<BackupSummary> {
+async function read({ name, chunks }: NamedBackup, place: ChainContext): Promise<BackupSummary> {
   const { previous } = place;
   const meta = new BackupReader(name, META_SHARD, place);
   const readers = new Map([[META_SHARD, meta]]);
@@ -102,7 +102,7 @@ async function read({ name, chunks }: NamedBackup, place: BackupPlace): Promise<
     if (block.kind !== "shard") await reader.take(block);
     else {
       const { shard } = block;
-      if (previous && !endOfShard(previous.end, shard)) {
+      if (previous && !lastRecordOfShard(previous.end, shard)) {
         throw otherShards(`${name} has shard ${shard}`, previous);
       }
       const known = readers.get(shard);
@@ -115,8 +115,8 @@ async function read({ name, chunks }: NamedBackup, place: BackupPlace): Promise<
   const further = all.slice(1).map(({ shard, last: { index, chain } }) => {
     return { shard, index, chain };
   });
-  if (previous && further.length < shardsOf(previous.end).length) {
-    throw otherShards(`${name} has ${shownShards(shardsOf({ further }))}`, previous);
+  if (previous && further.length < nonMetaShardsOf(previous.end).length) {
+    throw otherShards(`${name} has ${formatShards(nonMetaShardsOf({ further }))}`, previous);
   }
   return {
     last: meta.summary().last,
@@ -129,7 +129,7 @@ async function read({ name, chunks }: NamedBackup, place: BackupPlace): Promise<
 }
 
 function otherShards(state: string, { name, end }: PreviousBackup): CronosError {
-  const text = `Backup ${state}, but ${name} has ${shownShards(shardsOf(end))}`;
+  const text = `Backup ${state}, but ${name} has ${formatShards(nonMetaShardsOf(end))}`;
   return new CronosError("INVALID_ARGUMENT", `${text}: the backups are not consecutive`);
 }
 
@@ -138,7 +138,7 @@ class BackupReader {
   readonly #name: string;
   readonly #shard: number;
   readonly #receiver: BackupReceiver | undefined;
-  readonly #place: BackupPlace;
+  readonly #context: ChainContext;
   #records: RecordStream | undefined;
   #before: LogPosition | undefined;
   #last: LogPosition | undefined;
@@ -148,11 +148,11 @@ class BackupReader {
   #files = 0;
   #bytes = 0;
 
-  constructor(name: string, shard: number, place: BackupPlace) {
+  constructor(name: string, shard: number, place: ChainContext) {
     this.#name = name;
     this.#shard = shard;
     this.#receiver = place.receiver;
-    this.#place = place;
+    this.#context = place;
   }
 
   async take(block: BackupBlock): Promise<void> {
@@ -168,7 +168,7 @@ class BackupReader {
       else await this.#receiver?.bytes(block.bytes);
     } else if (block.kind === "log") {
       if (this.#records !== undefined) throw this.#damaged("there are two logs");
-      this.#checkPlace(block.before);
+      this.#checkChainOrder(block.before);
       this.#records = new RecordStream(block.before, bodyBytesMax);
       this.#before = block.before;
       this.#last = block.before;
@@ -206,8 +206,8 @@ class BackupReader {
     }
   }
 
-  #checkPlace(before: LogPosition): void {
-    const { previous, isOfMany = false } = this.#place;
+  #checkChainOrder(before: LogPosition): void {
+    const { previous, isOfMany = false } = this.#context;
     const isIncrement = this.#files === 0 && before.index > 0;
     const refused = (state: string): CronosError => {
       const part = this.#shard === META_SHARD ? "" : ` (shard ${this.#shard})`;
@@ -218,7 +218,7 @@ class BackupReader {
       throw refused(`has only changes after record ${before.index}: list earlier backups first`);
     }
     const { name } = previous;
-    const last = must(endOfShard(previous.end, this.#shard));
+    const last = must(lastRecordOfShard(previous.end, this.#shard));
     // If the shard was empty in the previous backup, its increment starts at the first record.
     if (this.#shard !== META_SHARD && this.#files + last.index + before.index === 0) return;
     if (!isIncrement) throw refused(`is a full backup: list it before ${name}, or alone`);

@@ -6,7 +6,7 @@ import type { LogPosition } from "../../log/segments/segment-format.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
-import { packed } from "./encode-backup.ts";
+import { fixedSizeChunks } from "./encode-backup.ts";
 
 export interface BackupParts {
   readonly disk: Disk;
@@ -14,14 +14,14 @@ export interface BackupParts {
 }
 
 /** Yields the log's blocks and returns the last record's position. See BackupBlock for `needed`. */
-export async function* recordBlocks(
+export async function* logRecordBlocks(
   segments: HeldSegments,
   clock: Clock,
   { needed, ...range }: HeldRange & { readonly needed: number },
 ): AsyncGenerator<BackupBlock, LogPosition> {
   const records = new HeldRecords(segments, clock, range);
   let isBegun = false;
-  for await (const bytes of packed(records.bytes())) {
+  for await (const bytes of fixedSizeChunks(records.bytes())) {
     if (!isBegun) yield { kind: "log", before: records.before, needed };
     isBegun = true;
     yield { kind: "bytes", bytes };

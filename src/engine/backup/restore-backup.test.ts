@@ -15,7 +15,7 @@ import { RealRandom } from "../../ports/real-random.ts";
 import { open } from "../open/open.ts";
 import { createBackup } from "./create-backup.ts";
 import { readBackup } from "./read-backup.ts";
-import { restoreBackup, shownTime } from "./restore-backup.ts";
+import { restoreBackup, formatIsoTime } from "./restore-backup.ts";
 import { saveBackup } from "./save-backup.ts";
 
 interface NamedFile {
@@ -117,7 +117,7 @@ test("restoreBackup() restores any point in time that a backup and its increment
   assert.deepEqual(await restore("012"), ["4", 4]);
   assert.deepEqual(await restore("012", start + 2999), ["2", 2]);
   assert.deepEqual(await restore("012", start + 3000), ["3", 3]);
-  const range = `${shownTime(start + 1000)} to ${shownTime(start + 4000)}`;
+  const range = `${formatIsoTime(start + 1000)} to ${formatIsoTime(start + 4000)}`;
   for (const at of [start + 999, start + 4001]) {
     await assert.rejects(restore("012", at), new RegExp(`the backups cover ${range}`));
   }

@@ -20,7 +20,7 @@ import { readRunList } from "../../store/runs/run-tree.ts";
 import { AppendedFile } from "./appended-file.ts";
 import { readBackups } from "./read-backup.ts";
 import type { BackupReceiver, BackupSummary, NamedBackup } from "./read-backup.ts";
-import { beginCopy, finishCopy, unfinishedLog } from "./unfinished-copy.ts";
+import { beginCopy, finishCopy, unfinishedLogPath } from "./unfinished-copy.ts";
 import { shardDirectory } from "../layout/directories.ts";
 
 export interface RestoreParts {
@@ -51,7 +51,7 @@ export async function restoreBackup(
   const directory = new RestoredDirectory({ to, at }, parts);
   try {
     const summary = await readBackups(backups, directory);
-    if (at !== undefined) checkCovered(at, summary);
+    if (at !== undefined) checkRestorableTime(at, summary);
     const last = await directory.finish();
     return { ...summary, last, until: at ?? summary.until };
   } catch (error) {
@@ -63,10 +63,13 @@ export async function restoreBackup(
 }
 
 /** Throws OUT_OF_RANGE unless the backups cover the time `at`. */
-export function checkCovered(at: number, { from, until }: BackupSummary): void {
+export function checkRestorableTime(at: number, { from, until }: BackupSummary): void {
   if (at >= from && at <= until) return;
-  const range = `the backups cover ${shownTime(from)} to ${shownTime(until)}`;
-  throw new CronosError("OUT_OF_RANGE", `Cannot restore the state of ${shownTime(at)}: ${range}`);
+  const range = `the backups cover ${formatIsoTime(from)} to ${formatIsoTime(until)}`;
+  throw new CronosError(
+    "OUT_OF_RANGE",
+    `Cannot restore the state of ${formatIsoTime(at)}: ${range}`,
+  );
 }
 
 async function readLogBack(disk: Disk, directory: string, head: LogPosition): Promise<void> {
@@ -78,15 +81,15 @@ async function readLogBack(disk: Disk, directory: string, head: LogPosition): Pr
   }
   if (problem === undefined && last === head.index) return;
   const state = problem ?? `it ends with record ${last} instead of ${head.index}`;
-  throw readsDifferently(directory, state);
+  throw readBackError(directory, state);
 }
 
-function readsDifferently(path: string, state: string): CronosError {
+function readBackError(path: string, state: string): CronosError {
   const text = `${path} reads back differently than it was written: ${state}`;
   return new CronosError("CORRUPTION", text, { details: { file: path } });
 }
 
-export function shownTime(ms: number): string {
+export function formatIsoTime(ms: number): string {
   return new Date(ms).toISOString();
 }
 
@@ -127,7 +130,7 @@ class RestoredDirectory implements BackupReceiver {
     const { disk } = this.#parts;
     await this.#endFile();
     await disk.makeDirectory(`${this.#to}/store/runs`);
-    const directory = unfinishedLog(this.#to);
+    const directory = unfinishedLogPath(this.#to);
     this.#log = await CopiedLog.begin({ ...this.#parts, directory }, before);
   }
 
@@ -154,7 +157,7 @@ class RestoredDirectory implements BackupReceiver {
     const log = must(this.#log);
     await log.finish();
     this.#log = undefined;
-    await readLogBack(disk, unfinishedLog(this.#to), log.head);
+    await readLogBack(disk, unfinishedLogPath(this.#to), log.head);
     await this.#removeOldRuns();
     await disk.syncDirectory(`${this.#to}/store/runs`);
     await disk.syncDirectory(`${this.#to}/store`);
@@ -172,7 +175,7 @@ class RestoredDirectory implements BackupReceiver {
     await this.#file?.finish(async (chunks) => {
       let crc = 0;
       for await (const chunk of chunks) crc = crc32(chunk, crc);
-      if (crc !== this.#crc) throw readsDifferently(this.#path, "its checksum is wrong");
+      if (crc !== this.#crc) throw readBackError(this.#path, "its checksum is wrong");
     });
     this.#file = undefined;
   }

@@ -5,7 +5,7 @@ import { AppendedFile } from "./appended-file.ts";
 import { readBackup } from "./read-backup.ts";
 import type { BackupSummary } from "./read-backup.ts";
 
-export interface SavedPlace {
+export interface BackupDestination {
   readonly directory: string;
   readonly name: string;
   /** A unique temporary name that the file has until it is complete. */
@@ -15,7 +15,7 @@ export interface SavedPlace {
 /** Saves the backup atomically. Throws ALREADY_EXISTS if the target file exists. */
 export async function saveBackup(
   chunks: AsyncIterable<Uint8Array>,
-  { directory, name, partName }: SavedPlace,
+  { directory, name, partName }: BackupDestination,
   disk: Disk,
 ): Promise<BackupSummary> {
   const path = `${directory}/${name}`;

@@ -10,24 +10,29 @@ import { incompleteError } from "../../base/incomplete.ts";
 import { HeldSegments } from "../../log/segments/held-segments.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { readLogEnd } from "../../log/segments/log-end.ts";
-import { furtherShards, shardDirectory } from "../layout/directories.ts";
+import { listNonMetaShards, shardDirectory } from "../layout/directories.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
-import { blocksOfShards } from "./blocks-of-shards.ts";
-import type { CutLog, HeldShard, ShardLogs, ShardsBackup } from "./blocks-of-shards.ts";
-import { recordBlocks } from "./record-blocks.ts";
+import { shardedBackupBlocks } from "./blocks-of-shards.ts";
+import type {
+  ReadLogToCut,
+  HeldShardLog,
+  ShardLogs,
+  ShardedBackupOptions,
+} from "./blocks-of-shards.ts";
+import { logRecordBlocks } from "./record-blocks.ts";
 import type { BackupParts } from "./record-blocks.ts";
 
-export function shardBlocks(
-  backup: ShardsBackup,
+export function localShardBlocks(
+  backup: ShardedBackupOptions,
   parts: BackupParts,
 ): AsyncGenerator<BackupBlock, void> {
   const logs: ShardLogs<HeldSegments> = {
     hold: (shard) => holdSegments(shardDirectory(backup.dataDir, shard), parts),
     release: (segments) => segments.close(),
     cut: (all) => cutNow(all, parts),
-    further: () => furtherShards(parts.disk, backup.dataDir),
+    further: () => listNonMetaShards(parts.disk, backup.dataDir),
   };
-  return blocksOfShards(backup, logs, parts.disk);
+  return shardedBackupBlocks(backup, logs, parts.disk);
 }
 
 async function holdSegments(path: string, parts: BackupParts): Promise<HeldSegments> {
@@ -42,9 +47,9 @@ async function holdSegments(path: string, parts: BackupParts): Promise<HeldSegme
 }
 
 async function cutNow(
-  all: readonly HeldShard<HeldSegments>[],
+  all: readonly HeldShardLog<HeldSegments>[],
   parts: BackupParts,
-): Promise<CutLog[]> {
+): Promise<ReadLogToCut[]> {
   const ranges = [];
   for (const each of all) {
     const known = (await readLogEnd(parts.disk, each.log.directory)) ?? 0;
@@ -53,7 +58,7 @@ async function cutNow(
   const time = await pastMoment(parts);
   return ranges.map(({ log, ...range }) => {
     async function* blocks(): AsyncGenerator<BackupBlock, void> {
-      const last = yield* recordBlocks(log, parts.clock, { ...range, untilTime: time });
+      const last = yield* logRecordBlocks(log, parts.clock, { ...range, untilTime: time });
       if (last.time > time) throw clockBehind(last.time - time);
       yield { kind: "end", last, time };
     }

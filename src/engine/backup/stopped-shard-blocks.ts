@@ -8,9 +8,9 @@ import { nodeFile } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { furtherShards, shardDirectory } from "../layout/directories.ts";
+import { listNonMetaShards, shardDirectory } from "../layout/directories.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
-import { blocksOfShards } from "./blocks-of-shards.ts";
+import { shardedBackupBlocks } from "./blocks-of-shards.ts";
 import type { ShardLogs } from "./blocks-of-shards.ts";
 
 /** Returns the backup's blocks. Rejects with INVALID_ARGUMENT if the shards were not aligned. */
@@ -18,7 +18,7 @@ export async function stoppedShardBlocks(
   dataDir: string,
   disk: Disk,
 ): Promise<AsyncGenerator<BackupBlock, void>> {
-  const further = await furtherShards(disk, dataDir);
+  const further = await listNonMetaShards(disk, dataDir);
   const before = await recordedCut(disk, dataDir, further);
   const logs: ShardLogs<number> = {
     hold: async (shard) => shard,
@@ -33,9 +33,9 @@ export async function stoppedShardBlocks(
         return async () => ({ first: last.index + 1, blocks: emptyLog(last) });
       });
     },
-    further: () => furtherShards(disk, dataDir),
+    further: () => listNonMetaShards(disk, dataDir),
   };
-  return blocksOfShards({ dataDir, further }, logs, disk);
+  return shardedBackupBlocks({ dataDir, further }, logs, disk);
 }
 
 async function recordedCut(disk: Disk, dataDir: string, further: readonly number[]) {

@@ -9,12 +9,12 @@ import { incompleteError } from "../../base/incomplete.ts";
 import type { StorePiece, StorePieces } from "../../cluster/log-holds.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { readRunList } from "../../store/runs/run-tree.ts";
-import { pieceBytes } from "./backup-blocks.ts";
+import { backupBlockBytes } from "./backup-blocks.ts";
 
 /** The maximum number of times the manifest is reread because a merge replaced a run. */
 const MANIFESTS_MAX = 1000;
 
-export async function* storeBlocks(dataDir: string, disk: Disk): StorePieces {
+export async function* storeFileBlocks(dataDir: string, disk: Disk): StorePieces {
   const tree = yield* treeBlocks(`${dataDir}/store`, disk);
   const runs = yield* runBlocks(`${dataDir}/store/runs`, disk);
   return { min: tree.min, max: Math.max(tree.max, runs) };
@@ -27,7 +27,7 @@ async function* treeBlocks(directory: string, disk: Disk): StorePieces {
   const file = await HeldLmdbFile.open(disk, directory);
   try {
     yield { kind: "file", path: "store/base.mdb" };
-    for await (const bytes of file.bytes(pieceBytes)) yield { kind: "bytes", bytes };
+    for await (const bytes of file.bytes(backupBlockBytes)) yield { kind: "bytes", bytes };
     return { min: file.appliedMin, max: file.appliedMax };
   } finally {
     await file.close();
@@ -52,8 +52,8 @@ async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<StorePi
     }
     if (!isWhole) continue;
     yield { kind: "file", path: "store/runs/manifest" };
-    for (let at = 0; at < list.bytes.length; at += pieceBytes) {
-      yield { kind: "bytes", bytes: list.bytes.subarray(at, at + pieceBytes) };
+    for (let at = 0; at < list.bytes.length; at += backupBlockBytes) {
+      yield { kind: "bytes", bytes: list.bytes.subarray(at, at + backupBlockBytes) };
     }
     return list.appliedIndex;
   }
@@ -69,11 +69,11 @@ async function* runFileBlocks(path: string, disk: Disk): AsyncGenerator<StorePie
   if (file === undefined) return false;
   try {
     yield { kind: "file", path: `store/runs/${path.slice(path.lastIndexOf("/") + 1)}` };
-    const piece = Buffer.allocUnsafeSlow(pieceBytes);
-    for (let at = 0; ; at += pieceBytes) {
+    const piece = Buffer.allocUnsafeSlow(backupBlockBytes);
+    for (let at = 0; ; at += backupBlockBytes) {
       const count = await file.read(piece, at);
       if (count > 0) yield { kind: "bytes", bytes: piece.subarray(0, count) };
-      if (count < pieceBytes) return true;
+      if (count < backupBlockBytes) return true;
     }
   } finally {
     await file.close();

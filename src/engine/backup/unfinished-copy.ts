@@ -7,12 +7,12 @@ import { systemCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { inDirectory } from "../common/data-directory.ts";
+import { explainDirectoryErrors } from "../common/data-directory.ts";
 
 /** A freshly formatted file system contains this directory, so it still counts as empty. */
 export const LOST_AND_FOUND = "lost+found";
 
-export function unfinishedLog(path: string): string {
+export function unfinishedLogPath(path: string): string {
   return `${path}/restoring`;
 }
 
@@ -23,24 +23,24 @@ export async function beginCopy(disk: Disk, path: string): Promise<void> {
     const text = `${path} is a file: the last argument must be a new or empty directory`;
     throw new CronosError("ALREADY_EXISTS", text);
   });
-  await inDirectory(path, made);
+  await explainDirectoryErrors(path, made);
   await refuseUnfinishedCopy(disk, path);
   if ((await disk.list(path)).some((name) => name !== LOST_AND_FOUND)) {
     throw new CronosError("ALREADY_EXISTS", `Directory ${path} is not empty: name a new one`);
   }
-  await disk.makeDirectory(unfinishedLog(path));
+  await disk.makeDirectory(unfinishedLogPath(path));
 }
 
 /** Marks the copy as complete. The store and the log must already be on disk. */
 export async function finishCopy(disk: Disk, path: string): Promise<void> {
   await disk.syncDirectory(path);
-  await disk.rename(unfinishedLog(path), `${path}/records`);
+  await disk.rename(unfinishedLogPath(path), `${path}/records`);
   await disk.syncDirectory(path);
 }
 
 /** Throws INVALID_ARGUMENT if the directory contains an unfinished copy. */
 export async function refuseUnfinishedCopy(disk: Disk, path: string): Promise<void> {
-  if (!(await disk.exists(unfinishedLog(path)))) return;
+  if (!(await disk.exists(unfinishedLogPath(path)))) return;
   // Earlier versions allowed an unfinished copy to be repaired and then used as a database.
   if ((await findLogDirectory(disk, path)) !== undefined) return;
   if (await disk.exists(`${path}/node`)) return;

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
-import { inDirectory } from "./data-directory.ts";
+import { explainDirectoryErrors } from "./data-directory.ts";
 import { open } from "../open/open.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "cronosdb-directory-"));
@@ -25,8 +25,8 @@ for (const [name, reason] of cases) {
   });
 }
 
-test("inDirectory() leaves other errors as they are", async () => {
+test("explainDirectoryErrors() leaves other errors as they are", async () => {
   const full = Object.assign(new Error("full"), { code: "ENOSPC" });
-  await assert.rejects(inDirectory("d", Promise.reject(full)), full);
-  assert.equal(await inDirectory("d", Promise.resolve(1)), 1);
+  await assert.rejects(explainDirectoryErrors("d", Promise.reject(full)), full);
+  assert.equal(await explainDirectoryErrors("d", Promise.resolve(1)), 1);
 });

@@ -17,7 +17,7 @@ const reasons: Readonly<Record<string, string>> = {
 };
 
 /** Awaits `used`, and converts errors caused by an unusable `path` to INVALID_ARGUMENT. */
-export async function inDirectory<T>(path: string, used: Promise<T>): Promise<T> {
+export async function explainDirectoryErrors<T>(path: string, used: Promise<T>): Promise<T> {
   try {
     return await used;
   } catch (thrown) {
@@ -30,7 +30,7 @@ export async function inDirectory<T>(path: string, used: Promise<T>): Promise<T>
   }
 }
 
-export function spaceOf(disk: Disk, path: string, settings: EngineSettings): DiskSpace {
+export function diskSpaceOf(disk: Disk, path: string, settings: EngineSettings): DiskSpace {
   return {
     reserveBytes: settings.diskReserveBytes,
     measure: async () => ({

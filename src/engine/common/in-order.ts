@@ -1,5 +1,5 @@
 /** Runs asynchronous jobs one at a time, in order. A failed job does not stop later jobs. */
-export class InOrder {
+export class SerialQueue {
   #last: Promise<unknown> = Promise.resolve();
 
   run<T>(job: () => T | Promise<T>): Promise<T> {

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { inSlices } from "./in-slices.ts";
+import { forEachInSlices } from "./in-slices.ts";
 
-test("inSlices() processes items in order and yields during long work", async () => {
+test("forEachInSlices() processes items in order and yields during long work", async () => {
   let now = 0;
   let turns = 0;
   const clock = {
@@ -17,9 +17,9 @@ test("inSlices() processes items in order and yields during long work", async ()
     now += ms;
     done.push(item);
   };
-  await inSlices([1, 2, 3, 4], work(0), clock);
+  await forEachInSlices([1, 2, 3, 4], work(0), clock);
   assert.equal(turns, 0);
-  await inSlices([5, 6, 7, 8], work(4), clock);
+  await forEachInSlices([5, 6, 7, 8], work(4), clock);
   assert.equal(turns, 1);
   assert.deepEqual(done, [1, 2, 3, 4, 5, 6, 7, 8]);
 });

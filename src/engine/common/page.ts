@@ -17,7 +17,7 @@ export function pageLimit(limit: number | undefined): number {
 }
 
 /** Throws INVALID_ARGUMENT for a page token that this listing did not issue. */
-export function refuseToken(token: string): never {
+export function throwInvalidPageToken(token: string): never {
   throw new CronosError(
     "INVALID_ARGUMENT",
     `Page token must be the "next" of an earlier page of the same listing: got ${token}`,

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { open } from "../open/open.ts";
-import { RareWarnings } from "./rare-warnings.ts";
+import { ThrottledWarnings } from "./rare-warnings.ts";
 
-test("RareWarnings logs each kind once a minute, with the number suppressed", async () => {
+test("ThrottledWarnings logs each kind once a minute, with the number suppressed", async () => {
   const clock = new SimulatedClock();
   const told: string[] = [];
-  const warnings = new RareWarnings({ clock, warn: (message) => told.push(message) });
+  const warnings = new ThrottledWarnings({ clock, warn: (message) => told.push(message) });
   for (const message of ["a", "b", "c"]) warnings.tell("one", message);
   warnings.tell("other", "d");
   await clock.advance(60_000);

@@ -13,7 +13,7 @@ import { Keyspace } from "../../models/keys/rows.ts";
 import { childKey, nextIdKey } from "../../models/namespaces/rows.ts";
 import { blockWindowPrefix, chunkKey, windowKey } from "../../models/series/catalog/rows.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
-import { rowName } from "./row-name.ts";
+import { describeRow } from "./row-name.ts";
 
 const keys = new Keyspace(0);
 const shop = new Keyspace(7);
@@ -57,7 +57,7 @@ for (const [row, name] of cases) {
   test(`rowName() says ${name.slice(0, 80)}`, () => {
     const topicName = (id: number) => (id === 3 ? "mail" : undefined);
     assert.equal(
-      rowName(row, (id) => (id === 7 ? "shop" : undefined), topicName),
+      describeRow(row, (id) => (id === 7 ? "shop" : undefined), topicName),
       name,
     );
   });

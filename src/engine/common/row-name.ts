@@ -20,48 +20,48 @@ import { blockPrefix, chunkPrefix, readWindowKey } from "../../models/series/cat
 const SHOWN_MAX = 200;
 
 /** Returns the name that belongs to an id, if it is known. */
-export type NameOf = (id: number) => string | undefined;
+export type NameLookup = (id: number) => string | undefined;
 
 /** Returns a description of the row. Its namespace is mentioned unless it is "global". */
-export function rowName(
+export function describeRow(
   row: Key,
-  namespaceName: NameOf,
-  topicName: NameOf = () => undefined,
+  namespaceName: NameLookup,
+  topicName: NameLookup = () => undefined,
 ): string {
   const inNamespace = (name: string, id: number): string => {
     if (id === 0) return name;
     return `${name} in namespace ${namespaceName(id) ?? `number ${id}`}`;
   };
   if (row.startsWith("Z") && row.length >= 5) {
-    return inNamespace(`key ${shown(row.slice(5))} of the ordered map`, readKeyU32(row, 1));
+    return inNamespace(`key ${printable(row.slice(5))} of the ordered map`, readKeyU32(row, 1));
   }
   if (row.startsWith("N")) {
-    return row.length < 6 ? "namespaces" : `namespace ${shown(row.slice(6))}`;
+    return row.length < 6 ? "namespaces" : `namespace ${printable(row.slice(6))}`;
   }
   if (row.startsWith("E")) return eventsRowName(row, inNamespace, topicName);
   if (row.startsWith(documentsPrefix)) return documentsRowName(row, inNamespace);
   if (row.startsWith("S")) return seriesRowName(row);
-  if (row.startsWith("A")) return `user ${shown(row.slice(1))}`;
-  if (row.startsWith("L")) return `limits of ${shown(row.slice(1))}`;
+  if (row.startsWith("A")) return `user ${printable(row.slice(1))}`;
+  if (row.startsWith("L")) return `limits of ${printable(row.slice(1))}`;
   if (row.startsWith("T")) return "outcome of a transaction";
   if (row.startsWith("O\x01")) return "the session of a browser";
   if (row.startsWith("O\x02")) return "the note of an operator's change";
-  if (!row.startsWith("K") || row.length < 6) return `row ${shown(row)}`;
+  if (!row.startsWith("K") || row.length < 6) return `row ${printable(row)}`;
   if (row.startsWith(rowKinds.expiry)) {
     const { namespaceId, tail } = readExpiryKey(row);
-    return inNamespace(`expiry of key ${shown(tail)}`, namespaceId);
+    return inNamespace(`expiry of key ${printable(tail)}`, namespaceId);
   }
   const id = readKeyU32(row, 2);
   const tail = row.slice(6);
   if (row.startsWith(rowKinds.count)) return inNamespace("the number of keys", id);
-  if (row.startsWith(rowKinds.header)) return inNamespace(`key ${shown(tail)}`, id);
+  if (row.startsWith(rowKinds.header)) return inNamespace(`key ${printable(tail)}`, id);
   if (row.startsWith(rowKinds.element)) {
     return inNamespace("an element of a list, set, sorted set or stream", id);
   }
   const { bytes: key, next } = readKeyBytes(tail, 0);
   const field = tail.slice(next);
-  const name = field === "" ? "fields" : `field ${shown(field)}`;
-  return inNamespace(`${name} of key ${shown(key)}`, id);
+  const name = field === "" ? "fields" : `field ${printable(field)}`;
+  return inNamespace(`${name} of key ${printable(key)}`, id);
 }
 
 /** Descriptions of event rows, keyed by the row kinds of models/events/topics/rows.ts. */
@@ -85,7 +85,7 @@ const eventsRows = new Map([
 function eventsRowName(
   row: Key,
   inNamespace: (name: string, id: number) => string,
-  topicName: NameOf,
+  topicName: NameLookup,
 ): string {
   if (row.startsWith(topicPrefix) || row.startsWith(scopedTopicPrefix)) {
     const topic = readTopicKey(row);
@@ -126,7 +126,7 @@ function seriesRowName(row: Key): string {
 }
 
 /** Makes a name printable: control characters become \xhh, and invalid UTF-8 becomes "?". */
-function shown(name: Key): string {
+function printable(name: Key): string {
   // For a long name, the row key contains only a prefix and a hash.
   const isCut = name.length >= LONG_BYTES || name.length > SHOWN_MAX;
   const text = keyToBytes(name.slice(0, SHOWN_MAX)).toString("utf8");

@@ -163,7 +163,7 @@ export function queryLimits(settings: EngineSettings): QueryLimits {
 }
 
 /** Extracts the limits on time-series cardinality from the settings. */
-export function seriesMaxima(settings: EngineSettings): SeriesMaxima {
+export function seriesCardinalityLimits(settings: EngineSettings): SeriesMaxima {
   return { series: settings.seriesPerDatabaseMax, valuesPerTag: settings.valuesPerTagMax };
 }
 

@@ -10,7 +10,7 @@ import {
   number,
   optional,
   recordOf,
-  refusalOf,
+  shapeError,
   text,
   value,
 } from "./shape.ts";
@@ -44,7 +44,7 @@ test("accepts() distinguishes valid from invalid values", () => {
   }
 });
 
-test("refusalOf() names the part that is wrong, its value and what was expected", () => {
+test("shapeError() names the part that is wrong, its value and what was expected", () => {
   const cases: readonly (readonly [Shape, unknown, string])[] = [
     [options, undefined, "Invalid x undefined: expected an object with name, size"],
     [options, {}, "Invalid x.name undefined: expected text"],
@@ -58,7 +58,7 @@ test("refusalOf() names the part that is wrong, its value and what was expected"
     [recordOf(text), { a: "b", c: 5 }, "Invalid x.c 5: expected text"],
   ];
   for (const [shape, given, message] of cases) {
-    assert.equal(refusalOf(shape, given, "x").message, message);
+    assert.equal(shapeError(shape, given, "x").message, message);
     assert.throws(() => checkShape(shape, given, "x"), { code: "INVALID_ARGUMENT", message });
   }
 });

@@ -3,7 +3,7 @@
  * call, so it only returns a boolean. The explanation is computed only when a check fails.
  *
  *   const options = fields<KeySetOptions>({ ex: optional(integer), nx: optional(flag) });
- *   refusalOf(options, { EX: 60 }, "keys.set() options")
+ *   shapeError(options, { EX: 60 }, "keys.set() options")
  *     "Invalid keys.set() options.EX 60: expected one of ex, nx; did you mean ex?"
  *
  * Only types and field names are checked here. Other constraints, such as ranges and lengths, are
@@ -25,7 +25,7 @@ export interface Shape {
 }
 
 /** Builds the error for a value that the shape does not accept. */
-export function refusalOf(shape: Shape, value: unknown, field: string): CronosError {
+export function shapeError(shape: Shape, value: unknown, field: string): CronosError {
   const isWhole = typeof value === "object" && value !== null;
   const part = isWhole ? shape.refusal?.(value, field) : undefined;
   if (part !== undefined) return part;
@@ -34,7 +34,7 @@ export function refusalOf(shape: Shape, value: unknown, field: string): CronosEr
 
 /** Throws a descriptive INVALID_ARGUMENT error unless the shape accepts the value. */
 export function checkShape(shape: Shape, value: unknown, field: string): void {
-  if (!shape.accepts(value)) throw refusalOf(shape, value, field);
+  if (!shape.accepts(value)) throw shapeError(shape, value, field);
 }
 
 function simple(expected: string, accepts: Shape["accepts"]): Shape {
@@ -42,7 +42,7 @@ function simple(expected: string, accepts: Shape["accepts"]): Shape {
 }
 
 /** Accepts everything: the code that uses the value checks it. */
-export const anything = simple("a value", () => true);
+export const anyValue = simple("a value", () => true);
 export const text = simple("text", (value) => typeof value === "string");
 export const number = simple("a number", (value) => typeof value === "number");
 export const func = simple("a function", (value) => typeof value === "function");
@@ -52,7 +52,7 @@ export const flag = simple("true or false", (given) => {
   return typeof given === "boolean" || given === null;
 });
 /** Like `flag`, but also accepts 1 and 0 for backward compatibility. */
-export const onOff = simple("true or false", (given) => {
+export const flagOrBit = simple("true or false", (given) => {
   return flag.accepts(given) || given === 0 || given === 1;
 });
 export const signal = simple("an AbortSignal", (value) => {
@@ -87,8 +87,8 @@ export const integer = simple("an integer", (given) => {
   return typeof given === "number" && Math.trunc(given) === given;
 });
 export const int32 = int32From(-int32Max - 1, "an integer of 32 bits");
-export const ordinal = int32From(0, "an integer of 32 bits, 0 or more");
-export const positive = int32From(1, "an integer of 32 bits, 1 or more");
+export const nonNegativeInt32 = int32From(0, "an integer of 32 bits, 0 or more");
+export const positiveInt32 = int32From(1, "an integer of 32 bits, 1 or more");
 
 function int32From(min: number, expected: string): Shape {
   return simple(expected, (given) => {
@@ -106,7 +106,7 @@ export const int64: Shape = {
   toWire: (given) => (typeof given === "number" ? BigInt(given) : given),
 };
 
-export const someText = simple("text of one character or more", (given) => {
+export const nonEmptyText = simple("text of one character or more", (given) => {
   return typeof given === "string" && given !== "";
 });
 
@@ -136,7 +136,7 @@ export function listOf(item: Shape): Shape {
     refusal: (given, field) => {
       if (!Array.isArray(given)) return undefined;
       const index = given.findIndex((each) => !item.accepts(each));
-      return refusalOf(item, given[index], `${field}[${index}]`);
+      return shapeError(item, given[index], `${field}[${index}]`);
     },
   };
 }
@@ -154,7 +154,7 @@ export function recordOf(item: Shape): Shape {
     refusal: (given, field) => {
       if (!isFields(given)) return undefined;
       const [name, part] = Object.entries(given).find(([, each]) => !item.accepts(each)) ?? [];
-      return refusalOf(item, part, `${field}.${name}`);
+      return shapeError(item, part, `${field}.${name}`);
     },
   };
 }
@@ -172,7 +172,7 @@ export function fields<T extends object>(
 ): Shape {
   const names = Object.keys(shapes);
   const known = new Map<string, Shape>(Object.entries(shapes));
-  for (const name of ignored) if (!known.has(name)) known.set(name, anything);
+  for (const name of ignored) if (!known.has(name)) known.set(name, anyValue);
   const required = names.filter((name) => known.get(name)?.accepts(undefined) === false);
   const isRight = (given: Fields, name: string): boolean => {
     const part = known.get(name);
@@ -195,7 +195,7 @@ export function fields<T extends object>(
       });
       if (wrong === undefined) return undefined;
       const part = known.get(wrong);
-      if (part !== undefined) return refusalOf(part, given[wrong], `${field}.${wrong}`);
+      if (part !== undefined) return shapeError(part, given[wrong], `${field}.${wrong}`);
       return invalidArgument(`${field}.${wrong}`, given[wrong], oneOfNames(wrong, names));
     },
   };

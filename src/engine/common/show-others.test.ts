@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { MemoryDatabase } from "../library/database-api.ts";
-import { withUsersClock } from "../library/database-clock.ts";
+import { withPublicClock } from "../library/database-clock.ts";
 import { open } from "../open/open.ts";
 
-test("showOthers() preserves the clock members of the first release", async (t) => {
-  const db = withUsersClock(await open(":memory:")) as Pick<MemoryDatabase, "clock" | "close">;
+test("forwardMissingMembers() preserves the clock members of the first release", async (t) => {
+  const db = withPublicClock(await open(":memory:")) as Pick<MemoryDatabase, "clock" | "close">;
   t.after(() => db.close());
   for (const name of ["now", "monotonic", "at", "soon", "keepAlive", "after", "advance", "step"]) {
     assert.equal(typeof Reflect.get(db.clock, name), "function", name);

@@ -6,7 +6,7 @@
 /**
  * Adds forwarding getters to `outer` for the members of `inner` that it lacks, and returns `outer`.
  */
-export function showOthers<Outer extends object>(inner: object, outer: Outer): Outer {
+export function forwardMissingMembers<Outer extends object>(inner: object, outer: Outer): Outer {
   for (let at: object | null = inner; at !== null; at = Reflect.getPrototypeOf(at)) {
     for (const name of Object.getOwnPropertyNames(at)) {
       if (name in outer) continue;

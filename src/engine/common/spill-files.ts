@@ -4,7 +4,7 @@
  *
  *   block   CRC-32 of the bytes u32, bytes
  *
- * The files never use the disk space that writes need; see #checkRoom().
+ * The files never use the disk space that writes need; see #checkFreeSpace().
  */
 import { crc32 } from "node:zlib";
 import { CronosError, toCronosError } from "../../base/errors.ts";
@@ -15,7 +15,7 @@ import type { EngineSettings } from "./settings.ts";
 const fileName = /^spill-\d+\.tmp$/;
 const CHECKSUM_BYTES = 4;
 /** The number of bytes that may be written between two checks of the free space. */
-const LOOK_BYTES = 1024 * 1024;
+const SPACE_CHECK_BYTES = 1024 * 1024;
 /** The largest fraction of the disk that is reserved for writes. It matters only on small disks. */
 const KEPT_PART_MAX = 1 / 2;
 /**
@@ -63,7 +63,7 @@ export class SpillFiles {
         const position = size;
         const bytes = withChecksum(block);
         withCronosErrors(() => {
-          this.#checkRoom(bytes.length);
+          this.#checkFreeSpace(bytes.length);
           writer.write(bytes, position);
         });
         size += bytes.length;
@@ -88,14 +88,14 @@ export class SpillFiles {
   /**
    * Throws DISK_FULL well before the free space reaches the reserve at which writes are refused.
    */
-  #checkRoom(bytes: number): void {
+  #checkFreeSpace(bytes: number): void {
     if (bytes > this.#allowedBytes) {
       const { disk, settings } = this.#parts;
       const { freeBytes, totalBytes } = disk.spaceNow(this.#path);
       const wanted = 2 * settings.diskReserveBytes + MEMTABLE_FACTOR * settings.memtableBytes;
       const keptBytes = Math.min(wanted, totalBytes * KEPT_PART_MAX);
-      if (freeBytes - bytes < keptBytes) throw noRoom(this.#path, freeBytes, keptBytes);
-      this.#allowedBytes = Math.min(freeBytes - keptBytes, bytes + LOOK_BYTES);
+      if (freeBytes - bytes < keptBytes) throw diskFullError(this.#path, freeBytes, keptBytes);
+      this.#allowedBytes = Math.min(freeBytes - keptBytes, bytes + SPACE_CHECK_BYTES);
     }
     this.#allowedBytes -= bytes;
   }
@@ -122,13 +122,13 @@ function withChecksum(block: Buffer): Buffer {
   return bytes;
 }
 
-interface BlockPlace {
+interface BlockLocation {
   readonly path: string;
   readonly position: number;
   readonly length: number;
 }
 
-function readBlock(file: FileWriter, { path, position, length }: BlockPlace): Buffer {
+function readBlock(file: FileWriter, { path, position, length }: BlockLocation): Buffer {
   const bytes = Buffer.allocUnsafe(CHECKSUM_BYTES + length);
   const block = bytes.subarray(CHECKSUM_BYTES);
   const isWhole = file.read(bytes, position) === bytes.length;
@@ -140,7 +140,7 @@ function readBlock(file: FileWriter, { path, position, length }: BlockPlace): Bu
   );
 }
 
-function noRoom(path: string, freeBytes: number, keptBytes: number): CronosError {
+function diskFullError(path: string, freeBytes: number, keptBytes: number): CronosError {
   const free = Math.round(freeBytes / 2 ** 20);
   const kept = Math.round(keptBytes / 2 ** 20);
   return new CronosError(

@@ -10,7 +10,7 @@ import type { BucketCheck } from "../../models/documents/check-bucket.ts";
 import type { VectorMatch } from "../../models/documents/vector/search-vectors.ts";
 import type { FilterNode } from "../../mql/filter/filter-node.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { Session, Transactions } from "../sessions/session.ts";
+import type { Session, TransactionControl } from "../sessions/session.ts";
 import type {
   AggregateRequest,
   BucketRequest,
@@ -74,7 +74,7 @@ export interface DocumentRouter {
   whenDefined(): Promise<void> | undefined;
   batching<T>(context: CallContext, work: BatchWork<T>): MaybePromise<T>;
   atomically<T>(context: CallContext, bucket: string, work: AtomicWork<T>): MaybePromise<T>;
-  transactionsOf(session: Session): Transactions;
+  transactionsOf(session: Session): TransactionControl;
   creating<T>(context: CallContext, bucket: string, create: () => T): T;
   divide(bucket: Bucket, key: BsonDocument): Promise<void>;
   /**

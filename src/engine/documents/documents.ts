@@ -25,9 +25,9 @@ import type { Shard } from "../../shard/shard.ts";
 import type { FinishHandlers } from "../../shard/spread.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineStats } from "../common/metrics.ts";
-import { readIdentity } from "../layout/rows.ts";
+import { readShardIdentity } from "../layout/rows.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { Session, Transactions } from "../sessions/session.ts";
+import type { Session, TransactionControl } from "../sessions/session.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import { BucketDefinitions } from "./bucket-definitions.ts";
 import { Buckets } from "./buckets.ts";
@@ -98,7 +98,7 @@ export class Documents extends BucketDefinitions {
     const hooks = { onChanged, isDiskFull, onWritten: () => this.#keeper.written() };
     const buckets = new Buckets({ ...given, ...hooks, changes, images, use });
     super(buckets);
-    buckets.shard = readIdentity(given.shard.tip)?.shard ?? 0;
+    buckets.shard = readShardIdentity(given.shard.tip)?.shard ?? 0;
     const receipts = new WriteReceipts(given.shard, onChanged);
     const parts = { ...given, signal, changes, buckets, images, receipts, use, isDiskFull };
     const builder = new IndexBuilder(parts);
@@ -256,7 +256,7 @@ export class Documents extends BucketDefinitions {
    * Returns the object that begins and ends a transaction for a session that uses no keys on other
    * shards.
    */
-  transactionsOf(session: Session): Transactions {
+  transactionsOf(session: Session): TransactionControl {
     return this.#parts.buckets.router?.transactionsOf(session) ?? session;
   }
 

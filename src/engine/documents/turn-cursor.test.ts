@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
 import { encoded } from "../../../test/support/documents-fixture.ts";
 import { RealClock } from "../../ports/real-clock.ts";
-import { callWrites } from "../operations/document-operations.ts";
+import { isWritingCall } from "../operations/document-operations.ts";
 import { DocumentsInUse } from "./library/documents-in-use.ts";
 import { LocalDocuments } from "./library/local-documents.ts";
 import { SLICE_MS } from "./step-reader.ts";
@@ -42,7 +42,7 @@ test("a loop over the library's cursor yields to the event loop", async () => {
     documents,
     context: session.context,
     use,
-    writes: callWrites,
+    writes: isWritingCall,
   });
   const args = encoded({ filter: {}, options: {} });
   const happened: (number | string)[] = [];

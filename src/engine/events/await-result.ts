@@ -5,7 +5,10 @@ import type { Clock } from "../../ports/clock.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { ResultOptions } from "./results-api.ts";
 
-export function endsWait(value: EventResult | undefined, { knownUpdates }: ResultOptions): boolean {
+export function endsResultWait(
+  value: EventResult | undefined,
+  { knownUpdates }: ResultOptions,
+): boolean {
   if (value === undefined || !isUnfinished(value.state)) return true;
   return knownUpdates !== undefined && value.updates !== knownUpdates;
 }
@@ -26,6 +29,6 @@ export async function awaitResult(
     signal?.throwIfAborted();
     const value = await poll(leftMs);
     leftMs = Math.ceil(end - clock.monotonic());
-    if (leftMs <= 0 || endsWait(value, options)) return value;
+    if (leftMs <= 0 || endsResultWait(value, options)) return value;
   }
 }

@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { encodedParts, eventParts, joinReceipts } from "./batch-parts.ts";
+import { splitEncodedBatch, splitEventBatch, joinReceipts } from "./batch-parts.ts";
 
 const event = (id: string, size: number) => ({ topic: "t", id, at: 1, payload: "x".repeat(size) });
 
-test("eventParts() keeps a small batch whole and splits a large one in order", () => {
+test("splitEventBatch() keeps a small batch whole and splits a large one in order", () => {
   const small = [event("a", 1), event("b", 1)];
-  assert.deepEqual(eventParts(small), [small]);
-  assert.deepEqual(eventParts([]), [[]]);
+  assert.deepEqual(splitEventBatch(small), [small]);
+  assert.deepEqual(splitEventBatch([]), [[]]);
   const many = Array.from({ length: 12_000 }, (_, k) => event(String(k), 0));
   const large = Array.from({ length: 7 }, (_, k) => event(String(k), 1_000_000));
   for (const [events, sizes] of [
     [many, [5000, 5000, 2000]],
     [large, [3, 3, 1]],
   ] as const) {
-    const parts = eventParts(events);
+    const parts = splitEventBatch(events);
     assert.deepEqual(
       parts.map(({ length }) => length),
       sizes,
@@ -33,24 +33,24 @@ function char(code: number): string {
   return String.fromCharCode(code);
 }
 
-test("encodedParts() splits a PublishBatchRequest at event boundaries", () => {
+test("splitEncodedBatch() splits a PublishBatchRequest at event boundaries", () => {
   const ids = Array.from({ length: 12_000 }, (_, k) => String(k));
   const whole = request(ids);
-  const { parts, options } = encodedParts(whole);
+  const { parts, options } = splitEncodedBatch(whole);
   assert.deepEqual(options, { allowDuplicate: true, replace: false });
   assert.deepEqual(Buffer.concat(parts), whole);
   assert.equal(parts[0]?.length, request(ids.slice(0, 5000)).length - 2);
   assert.equal(parts[1]?.length, request(ids.slice(5000, 10_000)).length - 2);
-  assert.equal(encodedParts(Buffer.alloc(0)).parts.length, 1);
-  assert.throws(() => encodedParts(Buffer.from([0x0a, 0x05])), { code: "INVALID_ARGUMENT" });
+  assert.equal(splitEncodedBatch(Buffer.alloc(0)).parts.length, 1);
+  assert.throws(() => splitEncodedBatch(Buffer.from([0x0a, 0x05])), { code: "INVALID_ARGUMENT" });
 });
 
 test("a batch of too many events is refused before any is stored", () => {
   const none = Array.from({ length: 100_001 }, () => event("a", 0));
-  assert.throws(() => eventParts(none), { code: "TOO_LARGE" });
+  assert.throws(() => splitEventBatch(none), { code: "TOO_LARGE" });
   const empty = Buffer.alloc(2 * 100_001, Buffer.from([0x0a, 0]));
-  assert.throws(() => encodedParts(empty), { code: "TOO_LARGE" });
-  assert.equal(encodedParts(empty.subarray(2)).parts.length, 20);
+  assert.throws(() => splitEncodedBatch(empty), { code: "TOO_LARGE" });
+  assert.equal(splitEncodedBatch(empty.subarray(2)).parts.length, 20);
 });
 
 test("joinReceipts() reports positions relative to the whole batch", () => {

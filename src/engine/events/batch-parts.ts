@@ -14,16 +14,16 @@ import { decodePublishOptions, OPTION_FIELD_MAX } from "./publish-options.ts";
 const PART_EVENTS = 5000;
 const PART_BYTES = 2 * 1024 * 1024;
 
-export function checkCount(events: number): void {
+export function checkBatchEventCount(events: number): void {
   if (events <= BATCH_EVENTS_MAX) return;
   throw new CronosError("TOO_LARGE", `Batch must have at most ${BATCH_EVENTS_MAX} events`);
 }
 
 /** Splits events into one or more parts. Throws TOO_LARGE if the batch has too many events. */
-export function eventParts(
+export function splitEventBatch(
   events: readonly AnyEventInput[],
 ): readonly (readonly AnyEventInput[])[] {
-  checkCount(events.length);
+  checkBatchEventCount(events.length);
   const parts: (readonly AnyEventInput[])[] = [];
   let start = 0;
   let bytes = 0;
@@ -41,7 +41,7 @@ export function eventParts(
   return parts;
 }
 
-export interface EncodedParts {
+export interface SplitEncodedBatch {
   /** Each part is a valid PublishBatchRequest. */
   readonly parts: readonly Uint8Array[];
   /** The options of the whole request. */
@@ -52,7 +52,7 @@ export interface EncodedParts {
  * Splits an encoded PublishBatchRequest. Throws INVALID_ARGUMENT if it is malformed, and TOO_LARGE
  * if it has too many events.
  */
-export function encodedParts(batch: Uint8Array): EncodedParts {
+export function splitEncodedBatch(batch: Uint8Array): SplitEncodedBatch {
   const parts: Uint8Array[] = [];
   const reader = new FieldReader().over(batch, 0, batch.length);
   let options: Map<number, number> | undefined;
@@ -64,7 +64,7 @@ export function encodedParts(batch: Uint8Array): EncodedParts {
     const isOption = wireType === 0 && field <= OPTION_FIELD_MAX;
     if (isOption) (options ??= new Map()).set(field, reader.varint);
     if (field !== 1 || wireType !== 2) continue;
-    checkCount(++all);
+    checkBatchEventCount(++all);
     if (++events < PART_EVENTS && at - start < PART_BYTES) continue;
     parts.push(batch.subarray(start, at));
     start = at;

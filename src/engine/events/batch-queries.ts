@@ -7,10 +7,10 @@ import type { BatchChild } from "../../models/events/results/batch-rows.ts";
 import { findBatch, readChildren } from "../../models/events/results/batch-rows.ts";
 import { PageRoom } from "../../models/events/topics/page-size.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { pageLimit, refuseToken } from "../common/page.ts";
+import { pageLimit, throwInvalidPageToken } from "../common/page.ts";
 import type { Page } from "./page.ts";
 import type { BatchChildrenQuery, BatchInfo } from "./results-api.ts";
-import type { IsVisible } from "./topic-admin.ts";
+import type { TopicVisibility } from "./topic-admin.ts";
 
 /** The approximate size of a child in a response, excluding its strings. */
 const CHILD_BYTES = 100;
@@ -18,7 +18,7 @@ const CHILD_BYTES = 100;
 export interface BatchView {
   readonly rows: ReadView;
   readonly namespaceId: number;
-  readonly isVisible: IsVisible | undefined;
+  readonly isVisible: TopicVisibility | undefined;
 }
 
 export function batchInfo(view: BatchView, id: string): BatchInfo | undefined {
@@ -31,8 +31,8 @@ export function batchInfo(view: BatchView, id: string): BatchInfo | undefined {
 export function batchChildren(view: BatchView, query: BatchChildrenQuery): Page<BatchChild> {
   const { id, after = "0" } = query;
   const batch = visibleBatch(view, id);
-  if (batch === undefined) throw unknownBatch(id);
-  if (!/^\d{1,9}$/.test(after)) refuseToken(after);
+  if (batch === undefined) throw unknownBatchError(id);
+  if (!/^\d{1,9}$/.test(after)) throwInvalidPageToken(after);
   const limit = pageLimit(query.limit);
   const room = new PageRoom();
   const items: BatchChild[] = [];
@@ -51,7 +51,7 @@ export function batchChildren(view: BatchView, query: BatchChildrenQuery): Page<
   return { items };
 }
 
-export function unknownBatch(id: string): CronosError {
+export function unknownBatchError(id: string): CronosError {
   return new CronosError("NOT_FOUND", `Batch ${id} does not exist, or has expired`);
 }
 

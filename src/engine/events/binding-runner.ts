@@ -32,7 +32,7 @@ export class BindingRunner<Binding extends { stop(): Promise<void> }> {
   }
 }
 
-export interface BoundMemberOptions {
+export interface BindingMemberOptions {
   readonly model: EventsModel;
   readonly topic: TopicRef;
   readonly group: string;
@@ -48,11 +48,11 @@ export interface BoundMemberOptions {
 /**
  * A binding's membership in its consumer group. If joining fails, `subscriber.ended()` is called.
  */
-export class BoundMember {
-  readonly #options: BoundMemberOptions;
+export class BindingMember {
+  readonly #options: BindingMemberOptions;
   readonly #member: Promise<Member | void>;
 
-  constructor(options: BoundMemberOptions, subscriber: Subscriber) {
+  constructor(options: BindingMemberOptions, subscriber: Subscriber) {
     this.#options = options;
     const { model, topic, group, credits, handlers } = options;
     const start = { topic, group, partition: undefined, from: "earliest", replay: false } as const;

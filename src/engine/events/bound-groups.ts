@@ -17,11 +17,11 @@ const form = /^binding:(\d+):(.+)$/s;
 const documentsForm = /^binding:documents:(.+)$/s;
 
 /** Returns true if the time-series database has a binding with this name. */
-export type IsBinding = (databaseId: number, name: string) => boolean;
+export type SeriesBindingExists = (databaseId: number, name: string) => boolean;
 
 /** Checks whether a binding exists. */
 export interface KnownBindings {
-  readonly isOfSeries: IsBinding;
+  readonly isOfSeries: SeriesBindingExists;
   /** Returns true if a document binding with this name consumes a topic in the namespace. */
   readonly isOfDocuments: (namespaceId: number, name: string) => boolean;
 }
@@ -40,7 +40,7 @@ export function documentBindingGroup(name: string): string {
 }
 
 /** Throws PERMISSION_DENIED if the group name is reserved for bindings. */
-export function refuseToJoin(group: string | undefined, topic: TopicRef): void {
+export function checkGroupJoinable(group: string | undefined, topic: TopicRef): void {
   const [, bound] = documentsForm.exec(group ?? "") ?? [];
   if (bound !== undefined) throw denied(group, `${bound} of documents`, joinAdvice);
   const [, , name] = form.exec(group ?? "") ?? [];
@@ -51,7 +51,11 @@ export function refuseToJoin(group: string | undefined, topic: TopicRef): void {
 const joinAdvice = "choose another name, or no group to see its events";
 
 /** Throws PERMISSION_DENIED if the group belongs to an existing binding. */
-export function refuseToChange(group: string, topic: TopicRef, bindings: KnownBindings): void {
+export function checkGroupChangeable(
+  group: string,
+  topic: TopicRef,
+  bindings: KnownBindings,
+): void {
   const [, bound] = documentsForm.exec(group) ?? [];
   if (bound !== undefined && bindings.isOfDocuments(namespaceOf(topic), bound)) {
     throw denied(group, `${bound} of documents`, "deleting the binding ends it");

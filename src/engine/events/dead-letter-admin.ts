@@ -18,7 +18,7 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { DeadLetter, DeadLetterQuery, DeadLetterSelector, Page } from "./events-api.ts";
-import { pageLimit, refuseToken } from "../common/page.ts";
+import { pageLimit, throwInvalidPageToken } from "../common/page.ts";
 
 /** The encoded overhead of a dead letter's own fields: numbers, field tags and lengths. */
 const LETTER_BYTES = 32;
@@ -42,12 +42,12 @@ export class DeadLetterAdmin {
     const topic = this.#model.catalog.get(query.topic);
     const filter = this.#filter(topic, query);
     const limit = pageLimit(query.limit);
-    const after = query.after === undefined ? undefined : tokenKey(query.after, topic);
+    const after = query.after === undefined ? undefined : deadLetterKeyOfToken(query.after, topic);
     const { letters, next } = readDeadLetters(this.#shard.current, filter, { after, limit });
     const names = new Map(this.#groups(topic).map(({ id, name }) => [id, name]));
-    const items = letters.map((letter) => show(letter, names.get(letter.groupId) ?? ""));
+    const items = letters.map((letter) => toDeadLetter(letter, names.get(letter.groupId) ?? ""));
     const room = new PageRoom();
-    const over = items.findIndex((item) => !room.take(letterBytes(item)));
+    const over = items.findIndex((item) => !room.take(deadLetterBytes(item)));
     const last = over < 0 ? next : letters[over - 1]?.key;
     if (last === undefined) return { items };
     const token = keyToBytes(last).toString("base64url");
@@ -105,7 +105,7 @@ export class DeadLetterAdmin {
   }
 }
 
-function show(letter: StoredDeadLetter, group: string): DeadLetter {
+function toDeadLetter(letter: StoredDeadLetter, group: string): DeadLetter {
   const { failed, partition, offset } = letter;
   const { createdAt, event: bytes } = failed;
   return {
@@ -119,14 +119,14 @@ function show(letter: StoredDeadLetter, group: string): DeadLetter {
 }
 
 /** Returns an upper bound on the dead letter's size in a response. */
-export function letterBytes(letter: DeadLetter): number {
+export function deadLetterBytes(letter: DeadLetter): number {
   const { group, lastError, stack = "" } = letter;
   const texts = Buffer.byteLength(group) + Buffer.byteLength(lastError) + Buffer.byteLength(stack);
   return answerBytes(letter) + texts + LETTER_BYTES;
 }
 
-export function tokenKey(token: string, topic: Topic): Key {
+export function deadLetterKeyOfToken(token: string, topic: Topic): Key {
   const key = keyFromBytes(Buffer.from(token, "base64url"));
-  if (!key.startsWith(deadLettersPrefix(topic.id))) refuseToken(token);
+  if (!key.startsWith(deadLettersPrefix(topic.id))) throwInvalidPageToken(token);
   return key;
 }

@@ -19,7 +19,7 @@ export type EventCounts = Pick<
 type Waiting = Pick<SchedulerStatus, "pending" | "ready">;
 
 /** Computes the statistics of the given topics. This scans all schedules and open deliveries. */
-export function countsOf(
+export function eventCountsOf(
   model: EventsModel,
   topics: readonly Topic[],
   { pending, ready }: Waiting,
@@ -32,7 +32,7 @@ export function countsOf(
   }
   return {
     topics: topics.filter(({ awaited }) => awaited === undefined).length,
-    subscriptions: groups.reduce((sum, group) => sum + subscriptionsOf(group), 0),
+    subscriptions: groups.reduce((sum, group) => sum + countSubscriptions(group), 0),
     schedules: model.schedules.countIn(topics.map(({ id }) => id)),
     eventsPending: pending,
     eventsReady: ready,
@@ -41,7 +41,7 @@ export function countsOf(
   };
 }
 
-export function subscriptionsOf({ topic, members }: Group): number {
+export function countSubscriptions({ topic, members }: Group): number {
   if (!topic.isDivided) return members.size;
   return [...members.values()].filter(({ isCounted }) => isCounted).length;
 }

@@ -23,7 +23,7 @@ import type {
   EncodedPublishOptions,
   TracedOptions,
 } from "./encoded-events.ts";
-import { encodedParts, eventParts, joinReceipts } from "./batch-parts.ts";
+import { splitEncodedBatch, splitEventBatch, joinReceipts } from "./batch-parts.ts";
 import type {
   AnyEventInput,
   BatchError,
@@ -113,7 +113,7 @@ export class EventPublishing {
     options: PublishOptions,
     namespaceId: () => number,
   ): Promise<BatchReceipt> {
-    const parts = Array.isArray(events) ? eventParts(events) : [events];
+    const parts = Array.isArray(events) ? splitEventBatch(events) : [events];
     return this.#inParts(parts, (part) => {
       const fill = (list: EventList): void => list.encodeAll(part, this.#clock.now());
       return this.#publishList({ fill, namespaceId }, options, part);
@@ -125,7 +125,7 @@ export class EventPublishing {
     namespaceId: () => number,
     how?: EncodedBatchOptions,
   ): Promise<EncodedBatchReceipt> {
-    const { parts, options } = encodedParts(batch);
+    const { parts, options } = splitEncodedBatch(batch);
     return this.#inParts(parts, (part) => {
       const fill = (list: EventList): void => list.scanBatch(part);
       return this.#publishList({ fill, namespaceId }, { ...how, ...options });
@@ -241,7 +241,7 @@ function delayed(event: Uint8Array, delayMs: number, now: number): Uint8Array {
 }
 
 /** Publishes the model's already validated event list within a running transaction. */
-export function publishIn(
+export function publishInTransaction(
   tx: Transaction,
   model: EventsModel,
   how: { readonly options: PublishOptions; readonly namespaceId: number },

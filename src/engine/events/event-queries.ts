@@ -24,7 +24,7 @@ import type {
   StoredEvent,
 } from "./events-api.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { pageLimit, refuseToken } from "../common/page.ts";
+import { pageLimit, throwInvalidPageToken } from "../common/page.ts";
 
 /** A page token's bytes: due u48, partition u16, offset u48, big-endian. */
 const TOKEN_BYTES = 14;
@@ -88,12 +88,12 @@ export class EventQueries {
     checkTime("from", from, now);
     checkTime("to", to, now);
     const page = await listPending(this.#model.reads, topic, {
-      after: after === undefined ? positionBefore(from) : decodeToken(after),
+      after: after === undefined ? positionBefore(from) : decodePendingToken(after),
       to,
       limit: pageLimit(query.limit),
     });
     if (page.next === undefined) return { items: page.items };
-    return { items: page.items, next: encodeToken(page.next) };
+    return { items: page.items, next: encodePendingToken(page.next) };
   }
 }
 
@@ -130,7 +130,7 @@ function checkTime(name: string, time: number, now: number): void {
   );
 }
 
-export function encodeToken({ due, partition, offset }: TimePosition): string {
+export function encodePendingToken({ due, partition, offset }: TimePosition): string {
   const bytes = Buffer.alloc(TOKEN_BYTES);
   bytes.writeUIntBE(due, 0, 6);
   bytes.writeUInt16BE(partition, 6);
@@ -138,9 +138,10 @@ export function encodeToken({ due, partition, offset }: TimePosition): string {
   return bytes.toString("base64url");
 }
 
-function decodeToken(token: string): TimePosition {
+function decodePendingToken(token: string): TimePosition {
   const bytes = Buffer.from(String(token), "base64url");
-  if (bytes.length !== TOKEN_BYTES || bytes.toString("base64url") !== token) refuseToken(token);
+  if (bytes.length !== TOKEN_BYTES || bytes.toString("base64url") !== token)
+    throwInvalidPageToken(token);
   return {
     due: bytes.readUIntBE(0, 6),
     partition: bytes.readUInt16BE(6),

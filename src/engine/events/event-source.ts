@@ -27,10 +27,10 @@ export interface EventSource extends Subscription {
 }
 
 /** The error recorded for an event whose loop exited without settling it. */
-export const leftError = "Consumer left without an answer";
+export const consumerLeftMessage = "Consumer left without an answer";
 
 /** Yields events until the source is closed. Leaving the loop fails any unsettled events. */
-export async function* eventsOf(source: EventSource): AsyncGenerator<EventDelivery, void> {
+export async function* iterateEvents(source: EventSource): AsyncGenerator<EventDelivery, void> {
   try {
     for (;;) {
       const event = await source.take();
@@ -38,6 +38,6 @@ export async function* eventsOf(source: EventSource): AsyncGenerator<EventDelive
       yield event;
     }
   } finally {
-    await source.abandon(leftError);
+    await source.abandon(consumerLeftMessage);
   }
 }

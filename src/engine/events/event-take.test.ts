@@ -4,11 +4,11 @@ import { EngineFixture, quiet } from "../../../test/support/engine-fixture.ts";
 import { hasCode } from "../../../test/support/test-shard.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { EncodedDelivery } from "./encoded-events.ts";
-import type { EncodedTake, TakeOptions } from "./event-take.ts";
+import type { EncodedPoll, TakeOptions } from "./event-take.ts";
 
 const forEver = Number.POSITIVE_INFINITY;
 
-function ask(db: EngineFixture, options: Partial<TakeOptions> = {}): EncodedTake {
+function ask(db: EngineFixture, options: Partial<TakeOptions> = {}): EncodedPoll {
   return db.events.takeEncoded({ topic: "t", group: "g", count: 1, waitMs: 0, ...options });
 }
 

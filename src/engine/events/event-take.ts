@@ -23,7 +23,7 @@ export const TAKE_BYTES = 4 * 1024 * 1024;
 /**
  * The maximum number of ticks that a non-blocking request waits for a busy group to find events.
  */
-const TURNS_MAX = 100;
+const TICKS_MAX = 100;
 
 export interface TakeOptions {
   readonly topic: string;
@@ -35,11 +35,11 @@ export interface TakeOptions {
 }
 
 /** The polling interface for request-response protocols. */
-export interface EventTakes {
-  takeEncoded(options: TakeOptions): EncodedTake;
+export interface EventPollingApi {
+  takeEncoded(options: TakeOptions): EncodedPoll;
 }
 
-export interface EncodedTake {
+export interface EncodedPoll {
   /**
    * Resolves to the taken events, or to an empty list on timeout. Each event is a separate delivery
    * whose acknowledgement timeout starts now. Rejects if the group is deleted.
@@ -49,9 +49,9 @@ export interface EncodedTake {
   cancel(): void;
 }
 
-export const nothingTaken: EncodedTake = { taken: Promise.resolve([]), cancel: () => {} };
+export const emptyPoll: EncodedPoll = { taken: Promise.resolve([]), cancel: () => {} };
 
-export class EventTake implements EncodedTake, Subscriber {
+export class EventPoll implements EncodedPoll, Subscriber {
   readonly taken: Promise<readonly Delivery[]>;
   readonly #model: EventsModel;
   readonly #clock: Clock;
@@ -60,10 +60,10 @@ export class EventTake implements EncodedTake, Subscriber {
   #member: Member | undefined;
   #deliveries: Delivery[] = [];
   #bytes = 0;
-  #isLooking = false;
+  #isCheckScheduled = false;
   /** The number of deliveries at the last check, and the number of checks made so far. */
   #seen = 0;
-  #looks = 0;
+  #checks = 0;
   /** True once the wait has expired, so that the request ends even without events. */
   #isTimeOver: boolean;
   #isOver = false;
@@ -104,7 +104,7 @@ export class EventTake implements EncodedTake, Subscriber {
   deliver(delivery: Delivery): boolean {
     this.#deliveries.push(delivery);
     for (const { bytes } of delivery.events) this.#bytes += bytes.length;
-    this.#lookSoon();
+    this.#scheduleCheck();
     return this.#bytes < TAKE_BYTES;
   }
 
@@ -113,7 +113,7 @@ export class EventTake implements EncodedTake, Subscriber {
   }
 
   dropped(): void {
-    this.#lookSoon();
+    this.#scheduleCheck();
   }
 
   ended(reason: string): void {
@@ -133,26 +133,26 @@ export class EventTake implements EncodedTake, Subscriber {
   #ask(member: Member): void {
     member.want(this.#count);
     this.#model.dispatcher.requestPump(member.group);
-    if (this.#isTimeOver) this.#lookSoon();
+    if (this.#isTimeOver) this.#scheduleCheck();
   }
 
   #timeIsOver(): void {
     this.#isTimeOver = true;
     if (this.#member === undefined) this.#end([]);
-    else this.#lookSoon();
+    else this.#scheduleCheck();
   }
 
   /** Defers the check by one tick, because the dispatcher may still deliver more events. */
-  #lookSoon(): void {
-    if (this.#isLooking || this.#isOver) return;
-    this.#isLooking = true;
+  #scheduleCheck(): void {
+    if (this.#isCheckScheduled || this.#isOver) return;
+    this.#isCheckScheduled = true;
     this.#clock.soon(() => {
-      this.#isLooking = false;
-      if (this.#member !== undefined && !this.#isOver) this.#look(this.#member);
+      this.#isCheckScheduled = false;
+      if (this.#member !== undefined && !this.#isOver) this.#check(this.#member);
     });
   }
 
-  #look(member: Member): void {
+  #check(member: Member): void {
     // Held-back events have already counted against the rate limit. Wait for deliver() or
     // dropped().
     if (member.heldBackEvents > 0) return;
@@ -160,13 +160,13 @@ export class EventTake implements EncodedTake, Subscriber {
     const isGrowing = length > this.#seen;
     this.#seen = length;
     if (length > 0) {
-      if (isGrowing && length < this.#count && this.#bytes < TAKE_BYTES) this.#lookSoon();
+      if (isGrowing && length < this.#count && this.#bytes < TAKE_BYTES) this.#scheduleCheck();
       else this.#end(this.#deliveries);
       return;
     }
-    const isBusy = member.group.pumpScheduled && ++this.#looks < TURNS_MAX;
+    const isBusy = member.group.pumpScheduled && ++this.#checks < TICKS_MAX;
     if (this.#isTimeOver && !isBusy) this.#end([]);
-    else if (this.#isTimeOver) this.#lookSoon();
+    else if (this.#isTimeOver) this.#scheduleCheck();
     // All delivered events were revoked, so ask again.
     else this.#ask(member);
   }

@@ -7,11 +7,11 @@ import type { Outcome } from "../../models/events/deliveries/settler.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { InNamespace, TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { checkCount } from "./batch-parts.ts";
+import { checkBatchEventCount } from "./batch-parts.ts";
 import { checkId } from "./batch-queries.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { DeliveryRef, EventsScope } from "./events-scope-api.ts";
-import { publishIn } from "./event-publishing.ts";
+import { publishInTransaction } from "./event-publishing.ts";
 import { changedEvents, rescheduleTo } from "./event-queries.ts";
 import type { ChangedEvents, AnyEventInput, EventSelector } from "./events-api.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
@@ -22,7 +22,11 @@ export function eventsScope(model: EventsModel, tx: Transaction, namespaceId: nu
 }
 
 /** Like eventsScope(), for changes that were routed to this shard's partitions of a topic. */
-export function routedScope(model: EventsModel, tx: Transaction, namespaceId: number): EventsScope {
+export function routedEventsScope(
+  model: EventsModel,
+  tx: Transaction,
+  namespaceId: number,
+): EventsScope {
   return scopeOf(model, tx, { namespaceId, check: (ref) => model.catalog.findOpen(ref) });
 }
 
@@ -54,11 +58,11 @@ function scopeOf(
     publish: (event, options = {}) => {
       checkEvent(model, event, tx.now);
       check(topicRef(namespaceId, event.topic));
-      return tx.savepoint(() => publishIn(tx, model, { options, namespaceId }));
+      return tx.savepoint(() => publishInTransaction(tx, model, { options, namespaceId }));
     },
     startBatch: ({ id, children, join, onFailure }) => {
       checkId("Batch id", id);
-      checkCount(children.length);
+      checkBatchEventCount(children.length);
       checkEvent(model, join, tx.now);
       const batch = { namespaceId, id, children, join, cancelsRest: onFailure === "cancel-rest" };
       return tx.savepoint(() => model.results.batches.start(tx, batch));

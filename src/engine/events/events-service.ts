@@ -22,7 +22,7 @@ import type {
   EncodedSubscription,
   GuardedEventsApi,
 } from "./encoded-events.ts";
-import { countsOf, subscriptionsOf } from "./event-counts.ts";
+import { eventCountsOf, countSubscriptions } from "./event-counts.ts";
 import type { EventCounts } from "./event-counts.ts";
 import type {
   BatchReceipt,
@@ -61,48 +61,52 @@ import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
 import { globalTopics, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { InNamespace, TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { checkDelay } from "./check-delay.ts";
-import { EventTake, nothingTaken, TAKE_COUNT_MAX } from "./event-take.ts";
-import type { EncodedTake, EventTakes, TakeOptions } from "./event-take.ts";
+import { EventPoll, emptyPoll, TAKE_COUNT_MAX } from "./event-take.ts";
+import type { EncodedPoll, EventPollingApi, TakeOptions } from "./event-take.ts";
 import { inSendSpan } from "./event-spans.ts";
 import { checkRange, CREDITS_MAX, subscribeRequest } from "./subscribe-request.ts";
 import type { LocalSubscription } from "./subscription.ts";
-import type { IsVisible } from "./topic-admin.ts";
+import type { TopicVisibility } from "./topic-admin.ts";
 import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
 import { encodedSubscribeRequest, encodedSubscription } from "./encoded-subscription.ts";
 import { EventsParts } from "./events-parts.ts";
 import type { EventsServiceOptions } from "./events-parts.ts";
 
 /** The namespace and the visible topics that an events service is restricted to. */
-export interface ServiceScope {
+export interface EventsServiceScope {
   readonly parts: EventsParts;
   readonly namespaceId: () => number;
-  readonly isVisible?: IsVisible | undefined;
+  readonly isVisible?: TopicVisibility | undefined;
 }
 
 /**
  * The event operations of a namespace, either on this shard or across all shards (sharding/topics).
  */
 export interface ScopedEvents
-  extends EventsApi, Omit<EncodedEventsApi, keyof GuardedEventsApi>, EventTakes, GuardedEventsApi {
-  readonly scope: ServiceScope;
+  extends
+    EventsApi,
+    Omit<EncodedEventsApi, keyof GuardedEventsApi>,
+    EventPollingApi,
+    GuardedEventsApi {
+  readonly scope: EventsServiceScope;
   /** Returns the service for another namespace. `namespaceId` runs on every call and may throw. */
   inNamespace(namespaceId: () => number): ScopedEvents;
-  withTopics(isVisible: IsVisible): ScopedEvents;
+  withTopics(isVisible: TopicVisibility): ScopedEvents;
   /** Returns this shard's statistics across all namespaces. */
   counts(): EventCounts;
 }
 
 /** The event operations of one namespace on the local shard. */
 export class EventsService implements ScopedEvents {
-  readonly scope: ServiceScope;
+  readonly scope: EventsServiceScope;
   readonly #model: EventsModel;
   readonly #clock: Clock;
   readonly #parts: EventsParts;
   readonly #namespaceId: () => number;
   /** Filters the topics that the user may see. If undefined, all topics are visible. */
-  readonly #isVisible: IsVisible | undefined;
+  readonly #isVisible: TopicVisibility | undefined;
 
-  private constructor(scope: ServiceScope) {
+  private constructor(scope: EventsServiceScope) {
     const { parts, namespaceId, isVisible } = scope;
     const { model, clock } = parts.options;
     this.scope = scope;
@@ -125,7 +129,7 @@ export class EventsService implements ScopedEvents {
     return new EventsService({ parts: this.#parts, namespaceId });
   }
 
-  withTopics(isVisible: IsVisible): EventsService {
+  withTopics(isVisible: TopicVisibility): EventsService {
     return new EventsService({ ...this.scope, isVisible });
   }
 
@@ -241,14 +245,14 @@ export class EventsService implements ScopedEvents {
     return encodedSubscription(this.#model, member, warning);
   }
 
-  takeEncoded({ topic, group, count, waitMs }: TakeOptions): EncodedTake {
+  takeEncoded({ topic, group, count, waitMs }: TakeOptions): EncodedPoll {
     checkRange("Count", count, TAKE_COUNT_MAX);
     if (group === "") throw new CronosError("INVALID_ARGUMENT", "take requires a group name");
     const asked = { topic, group, credits: count, batchSize: 1 };
     const request = subscribeRequest(this.#within(asked));
     // Without this shortcut, every poll of a missing topic would create it and remove it again.
-    if (waitMs === 0 && this.#model.catalog.find(request.topic) === undefined) return nothingTaken;
-    return new EventTake(this.#model, { clock: this.#clock, request, count, waitMs });
+    if (waitMs === 0 && this.#model.catalog.find(request.topic) === undefined) return emptyPoll;
+    return new EventPoll(this.#model, { clock: this.#clock, request, count, waitMs });
   }
 
   async listDeadLetters(query: DeadLetterQuery): Promise<Page<DeadLetter>> {
@@ -380,7 +384,11 @@ export class EventsService implements ScopedEvents {
 
   countsOfTopics(): EventCounts | Promise<EventCounts> {
     const topics = this.#visibleTopics();
-    return countsOf(this.#model, topics, this.#parts.topics.schedulerStatus(undefined, topics));
+    return eventCountsOf(
+      this.#model,
+      topics,
+      this.#parts.topics.schedulerStatus(undefined, topics),
+    );
   }
 
   counts(): EventCounts {
@@ -388,7 +396,7 @@ export class EventsService implements ScopedEvents {
     let subscriptions = 0;
     let deadLetters = 0;
     for (const group of this.#model.allGroups()) {
-      subscriptions += subscriptionsOf(group);
+      subscriptions += countSubscriptions(group);
       deadLetters += group.deadLetters;
     }
     return {

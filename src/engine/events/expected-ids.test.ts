@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { respDatabase } from "../../../test/support/resp-database.ts";
 import type { RespConnection } from "../../../test/support/resp-connection.ts";
-import { ExpectedIds } from "./expected-ids.ts";
+import { DuplicatePredictor } from "./expected-ids.ts";
 
 const ok = "+OK\r\n";
 const queued = "+QUEUED\r\n";
@@ -20,7 +20,7 @@ async function clients(t: TestContext): Promise<[RespConnection, RespConnection]
 }
 
 test("published() predicts duplicates unless the transaction has changed the event", () => {
-  const expected = ExpectedIds.of({});
+  const expected = DuplicatePredictor.of({});
   assert.equal(expected.published("t", "a", false), "new");
   assert.equal(expected.published("t", "a", false), "known");
   assert.equal(expected.published("t", "b", true), "known");

@@ -10,22 +10,22 @@ import { CronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import type { EventSelector } from "./events-api.ts";
 
-export type Expectation = "new" | "known" | "unsure";
+export type DuplicatePrediction = "new" | "known" | "unsure";
 
-const byTransaction = new WeakMap<object, ExpectedIds>();
+const byTransaction = new WeakMap<object, DuplicatePredictor>();
 
-export class ExpectedIds {
+export class DuplicatePredictor {
   readonly #published = new Set<string>();
   /** The ids, or whole topics, whose events the transaction has cancelled or rescheduled. */
   readonly #changed = new Set<string>();
 
   /** Returns the instance that belongs to a transaction, creating it on first use. */
-  static of(transaction: object): ExpectedIds {
-    return getOrCreate(byTransaction, transaction, () => new ExpectedIds());
+  static of(transaction: object): DuplicatePredictor {
+    return getOrCreate(byTransaction, transaction, () => new DuplicatePredictor());
   }
 
   /** Records a publish and predicts its result. `isKnown` is true if the id is already stored. */
-  published(topic: string, id: string, isKnown: boolean): Expectation {
+  published(topic: string, id: string, isKnown: boolean): DuplicatePrediction {
     const name = nameOf(topic, id);
     const isOwn = this.#published.has(name);
     this.#published.add(name);
@@ -41,8 +41,8 @@ export class ExpectedIds {
 }
 
 /** Throws at COMMIT if the prediction sent to the client turned out to be wrong. */
-export function checkExpected(
-  expected: Expectation,
+export function checkDuplicatePrediction(
+  expected: DuplicatePrediction,
   isDuplicate: boolean,
   { topic, id }: { readonly topic: string; readonly id: string },
 ): void {

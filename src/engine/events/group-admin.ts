@@ -13,7 +13,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { blockedKeys } from "./blocked-keys.ts";
-import { noBindings, refuseToChange, refuseToJoin } from "./bound-groups.ts";
+import { noBindings, checkGroupChangeable, checkGroupJoinable } from "./bound-groups.ts";
 import type { KnownBindings } from "./bound-groups.ts";
 import type { GroupInfo, GroupLimits, Page, SeekPosition } from "./events-api.ts";
 import type { BlockedKey, BlockedKeysQuery } from "./key-order-api.ts";
@@ -38,13 +38,13 @@ export class GroupAdmin {
 
   async create(name: string, topicName: TopicRef): Promise<GroupInfo> {
     checkWellFormed("Group", name);
-    refuseToJoin(name, topicName);
+    checkGroupJoinable(name, topicName);
     return groupInfo(await this.#shard.execute((tx) => this.#ensure(tx, name, topicName)));
   }
 
   async pause(name: string, topicName: TopicRef, paused: boolean): Promise<GroupInfo> {
     checkWellFormed("Group", name);
-    if (paused) refuseToChange(name, topicName, this.#bindings);
+    if (paused) checkGroupChangeable(name, topicName, this.#bindings);
     this.refuseMistyped(name, topicName);
     const group = await this.#shard.execute((tx) => {
       const found = this.#ensure(tx, name, topicName);
@@ -125,7 +125,7 @@ export class GroupAdmin {
   }
 
   async remove(name: string, topicName: TopicRef): Promise<boolean> {
-    refuseToChange(name, topicName, this.#bindings);
+    checkGroupChangeable(name, topicName, this.#bindings);
     const topic = this.#model.catalog.find(topicName);
     const group = topic === undefined ? undefined : this.#model.groups.of(topic).get(name);
     if (group === undefined) return false;
@@ -139,7 +139,7 @@ export class GroupAdmin {
     to: { readonly partition?: number; readonly position: SeekPosition },
   ): Promise<GroupInfo> {
     checkSeek(to.position, this.#clock.now());
-    refuseToChange(name, topicName, this.#bindings);
+    checkGroupChangeable(name, topicName, this.#bindings);
     const topic = this.#model.catalog.get(topicName);
     const group = this.#model.groups.get(topic, name);
     await this.#model.consumers.seek(group, to.partition, to.position);

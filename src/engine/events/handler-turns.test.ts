@@ -3,7 +3,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { HandlerTurns } from "./handler-turns.ts";
+import { HandlerStartQueue } from "./handler-turns.ts";
 
 /** Runs four handlers concurrently and returns their steps in execution order. */
 async function orderOf(t: TestContext, handler: (say: (text: string) => void) => unknown) {
@@ -40,7 +40,7 @@ test("a handler that waits for the event loop lets the others begin", async (t) 
 });
 
 test("handlers start one at a time, in request order", async () => {
-  const turns = new HandlerTurns(new SimulatedClock());
+  const turns = new HandlerStartQueue(new SimulatedClock());
   const seen: string[] = [];
   const a = {};
   const b = {};

@@ -7,7 +7,7 @@
 import { Fifo } from "../../base/fifo.ts";
 import type { Clock } from "../../ports/clock.ts";
 
-export class HandlerTurns {
+export class HandlerStartQueue {
   readonly #clock: Clock;
   readonly #waiting = new Fifo<() => void>();
   /** The event whose handler started last and has not yet finished or yielded to the event loop. */

@@ -7,7 +7,7 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { EventWorker, SubscribeOptions, WorkHandler, WorkOptions } from "./events-api.ts";
 import type { InNamespace } from "../../models/events/messages/topic-ref.ts";
-import { HandlerTurns } from "./handler-turns.ts";
+import { HandlerStartQueue } from "./handler-turns.ts";
 import { subscribeRequest } from "./subscribe-request.ts";
 import { LocalSubscription } from "./subscription.ts";
 import { Worker } from "./worker.ts";
@@ -24,7 +24,7 @@ interface LocalConsumersParts {
 
 export class LocalConsumers {
   readonly #parts: LocalConsumersParts;
-  readonly #startQueue: HandlerTurns;
+  readonly #startQueue: HandlerStartQueue;
   readonly #subscriptions = new Set<LocalSubscription>();
   readonly #workers = new Set<Worker>();
   /** While closing, running handlers may still use the database, but no new handlers start. */
@@ -32,7 +32,7 @@ export class LocalConsumers {
 
   constructor(parts: LocalConsumersParts) {
     this.#parts = parts;
-    this.#startQueue = new HandlerTurns(parts.clock);
+    this.#startQueue = new HandlerStartQueue(parts.clock);
   }
 
   /** Starts a worker, which opens its subscriptions with `subscribe`. */

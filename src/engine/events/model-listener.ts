@@ -3,7 +3,7 @@ import { toCronosError } from "../../base/errors.ts";
 import type { EventsListener } from "../../models/events/topics/listener.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { RareWarnings } from "../common/rare-warnings.ts";
+import { ThrottledWarnings } from "../common/rare-warnings.ts";
 import type { FireLag } from "./fire-lag.ts";
 
 interface ListenerParts {
@@ -12,9 +12,9 @@ interface ListenerParts {
   readonly warn: (message: string) => void;
 }
 
-export function modelListener(parts: ListenerParts, fireLag: FireLag): EventsListener {
+export function eventsModelListener(parts: ListenerParts, fireLag: FireLag): EventsListener {
   const { metrics, warn } = parts;
-  const rare = new RareWarnings(parts);
+  const rare = new ThrottledWarnings(parts);
   return {
     delivered: (events) => metrics.count("eventsDelivered", events),
     acknowledged: (events) => metrics.count("eventsAcknowledged", events),

@@ -11,7 +11,7 @@ import { checkTopicName } from "../../models/events/topics/catalog.ts";
 import type { FailurePolicy } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { awaitResult, endsWait } from "./await-result.ts";
+import { awaitResult, endsResultWait } from "./await-result.ts";
 import type { ResultOptions } from "./results-api.ts";
 
 export class ResultsService {
@@ -35,7 +35,7 @@ export class ResultsService {
     };
     return awaitResult(this.#clock, options, async (waitMs) => {
       let found = find();
-      if (waitMs > 0 && found !== undefined && !endsWait(found.value, options)) {
+      if (waitMs > 0 && found !== undefined && !endsResultWait(found.value, options)) {
         await this.#changeOf(found.place, waitMs, options.signal);
         found = find();
       }

@@ -38,7 +38,7 @@ export class SentPosition {
       // The id must cover all partitions; see joinResumeIds().
       for (let number = 0; number < topic.partitionCount; number++) this.#sent.set(number, unsent);
     }
-    this.#meetPartitions();
+    this.#trackNewPartitions();
     for (const { deliveryId } of member.deliveries) this.behind(deliveryId);
   }
 
@@ -47,7 +47,7 @@ export class SentPosition {
    * position.
    */
   behind(deliveryId?: string): string {
-    this.#meetPartitions();
+    this.#trackNewPartitions();
     const delivery =
       deliveryId === undefined ? undefined : this.#model.dispatcher.open.find(deliveryId);
     // Retries are not in `spans`: they were sent before.
@@ -64,7 +64,7 @@ export class SentPosition {
    * Starts tracking new partitions. The first event of each priority adds higher-numbered
    * partitions.
    */
-  #meetPartitions(): void {
+  #trackNewPartitions(): void {
     const { partitions } = this.#member;
     if (partitions === this.#partitions) return;
     this.#partitions = partitions;

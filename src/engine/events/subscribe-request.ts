@@ -4,7 +4,7 @@ import { keyU48Max } from "../../base/key.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
 import type { SubscribeRequest } from "../../models/events/deliveries/consumers.ts";
 import type { InNamespace } from "../../models/events/messages/topic-ref.ts";
-import { refuseToJoin } from "./bound-groups.ts";
+import { checkGroupJoinable } from "./bound-groups.ts";
 import type { EncodedSubscribeOptions } from "./encoded-events.ts";
 import type { StartPosition } from "./events-api.ts";
 
@@ -18,7 +18,7 @@ export function subscribeRequest(options: InNamespace<EncodedSubscribeOptions>):
   if (batchSize !== undefined) checkRange("Subscription batchSize", batchSize, BATCH_SIZE_MAX);
   checkSubscriptionId(options.subscriptionId);
   checkWellFormed("Group", options.group);
-  refuseToJoin(options.group, options.topic);
+  checkGroupJoinable(options.group, options.topic);
   return {
     topic: options.topic,
     group: options.group === "" ? undefined : options.group,

@@ -14,36 +14,36 @@ import type { Outcome } from "../../models/events/deliveries/settler.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { EventSource, TakenEvent } from "./event-source.ts";
-import { eventsOf } from "./event-source.ts";
+import { iterateEvents } from "./event-source.ts";
 import type { EventDelivery, NackOptions } from "./events-api.ts";
 import { checkDelay } from "./check-delay.ts";
-import type { HandlerTurns } from "./handler-turns.ts";
+import type { HandlerStartQueue } from "./handler-turns.ts";
 import { ackOutcome, nackOutcome } from "./nack-options.ts";
 import type { AckOptions } from "./results-api.ts";
 import { outcomeError } from "../../models/events/deliveries/settler.ts";
 
 /** The amount of work to prefetch. It is much longer than the gap between two fetches. */
-const AHEAD_MS = 10;
-const AHEAD_MAX = 1000;
+const PREFETCH_MS = 10;
+const PREFETCH_MAX = 1000;
 
 export class LocalSubscription implements EventSource, Subscriber {
   readonly #model: EventsModel;
   readonly #clock: Clock;
-  readonly #turns: HandlerTurns;
+  readonly #startQueue: HandlerStartQueue;
   readonly #joined: Promise<Member>;
   #member: Member | undefined;
   readonly #queue = new Fifo<Delivery>();
   /** The events that handlers are processing. */
-  readonly #inWork = new Map<Delivery, LocalEvent>();
+  readonly #inProgress = new Map<Delivery, LocalEvent>();
   readonly #onClosed: () => void;
   readonly #alive: Timer;
   #waiting: (() => void)[] = [];
   /** True if a wake-up of a waiting caller is already queued. */
-  #isCalling = false;
+  #isWakeQueued = false;
   #ended: CronosError | undefined;
   #closed = false;
   /** The number of requested events that have not arrived yet. */
-  #asked = 0;
+  #requested = 0;
   /** The number of events taken since the last fetch, and the time of that fetch. */
   #taken = 0;
   #fetchedAt = 0;
@@ -52,14 +52,14 @@ export class LocalSubscription implements EventSource, Subscriber {
     model: EventsModel,
     options: {
       readonly clock: Clock;
-      readonly turns: HandlerTurns;
+      readonly turns: HandlerStartQueue;
       readonly request: SubscribeRequest;
       readonly onClosed: () => void;
     },
   ) {
     this.#model = model;
     this.#clock = options.clock;
-    this.#turns = options.turns;
+    this.#startQueue = options.turns;
     this.#onClosed = options.onClosed;
     this.#alive = options.clock.keepAlive();
     this.#joined = model.consumers.subscribe(options.request, this).then((member) => {
@@ -72,20 +72,20 @@ export class LocalSubscription implements EventSource, Subscriber {
   }
 
   deliver(delivery: Delivery): boolean {
-    this.#asked--;
+    this.#requested--;
     this.#queue.push(delivery);
-    this.#callNext();
+    this.#wakeNext();
     return true;
   }
 
   revoked(delivery: Delivery, reason: string): void {
-    this.#inWork.get(delivery)?.abort(takenAway(reason));
-    this.#inWork.delete(delivery);
+    this.#inProgress.get(delivery)?.abort(revokedError(reason));
+    this.#inProgress.delete(delivery);
   }
 
   settled(delivery: Delivery): void {
-    this.#inWork.delete(delivery);
-    this.#turns.end(delivery);
+    this.#inProgress.delete(delivery);
+    this.#startQueue.end(delivery);
   }
 
   ended(reason: string): void {
@@ -117,7 +117,7 @@ export class LocalSubscription implements EventSource, Subscriber {
   }
 
   [Symbol.asyncIterator](): AsyncIterator<EventDelivery> {
-    return eventsOf(this);
+    return iterateEvents(this);
   }
 
   async take(): Promise<TakenEvent | undefined> {
@@ -129,14 +129,14 @@ export class LocalSubscription implements EventSource, Subscriber {
       if (isEmpty && this.#ended !== undefined) throw this.#ended;
       const isWoken = new Promise<void>((resolve) => this.#waiting.push(resolve));
       if (isEmpty) this.#fetch();
-      else this.#callNext();
+      else this.#wakeNext();
       await isWoken;
     }
   }
 
   takeAfter(before: TakenEvent): TakenEvent | undefined {
     const done = before instanceof LocalEvent ? LocalEvent.deliveryOf(before) : undefined;
-    if (done !== undefined) this.#turns.end(done);
+    if (done !== undefined) this.#startQueue.end(done);
     return this.#next(before.isAnswered ? undefined : done);
   }
 
@@ -145,7 +145,7 @@ export class LocalSubscription implements EventSource, Subscriber {
    * handler has just finished and is about to acknowledge.
    */
   #next(done?: Delivery): LocalEvent | undefined {
-    while (!this.#turns.isTaken) {
+    while (!this.#startQueue.isTaken) {
       const delivery = this.#queue.shift();
       if (delivery === undefined) return undefined;
       // Skip deliveries that were revoked while buffered. Those of a read-only private subscriber
@@ -154,10 +154,10 @@ export class LocalSubscription implements EventSource, Subscriber {
       this.#taken++;
       this.#model.dispatcher.start(delivery);
       this.#model.inWork.started(delivery, done);
-      this.#turns.begin(delivery);
-      this.#callNext();
+      this.#startQueue.begin(delivery);
+      this.#wakeNext();
       const event = new LocalEvent(this.#model, delivery, this.#onAnswered);
-      if (delivery.isOut) this.#inWork.set(delivery, event);
+      if (delivery.isOut) this.#inProgress.set(delivery, event);
       return event;
     }
     return undefined;
@@ -167,19 +167,19 @@ export class LocalSubscription implements EventSource, Subscriber {
    * Wakes a waiting caller once a handler may start. If a fast handler has meanwhile consumed the
    * events requested for that caller, more are fetched instead.
    */
-  #callNext(): void {
-    if (this.#isCalling || this.#waiting.length === 0) return;
-    this.#isCalling = true;
-    this.#turns.next(() => {
-      this.#isCalling = false;
+  #wakeNext(): void {
+    if (this.#isWakeQueued || this.#waiting.length === 0) return;
+    this.#isWakeQueued = true;
+    this.#startQueue.next(() => {
+      this.#isWakeQueued = false;
       if (this.#queue.size > 0) this.#waiting.shift()?.();
-      else if (this.#asked < this.#waiting.length) this.#fetch();
+      else if (this.#requested < this.#waiting.length) this.#fetch();
     });
   }
 
   readonly #onAnswered = (delivery: Delivery, outcome: Outcome): void => {
-    this.#inWork.delete(delivery);
-    this.#turns.end(delivery);
+    this.#inProgress.delete(delivery);
+    this.#startQueue.end(delivery);
     if (!outcome.ok && outcome.isPostponed !== true) return;
     // The crash-recovery marker cannot hold a result. If a crash loses the result, the same attempt
     // must run again.
@@ -195,13 +195,13 @@ export class LocalSubscription implements EventSource, Subscriber {
     if (member === undefined) return;
     const now = this.#clock.monotonic();
     const perMs = this.#taken / Math.max(now - this.#fetchedAt, 0.01);
-    const quick = Math.min(2 * this.#taken, Math.floor(perMs * AHEAD_MS), AHEAD_MAX);
+    const quick = Math.min(2 * this.#taken, Math.floor(perMs * PREFETCH_MS), PREFETCH_MAX);
     // Buffered events would count as in progress against the group's limits.
     const ahead = member.group.isLimited ? 0 : quick;
     this.#taken = 0;
     this.#fetchedAt = now;
-    this.#asked = this.#waiting.length + ahead;
-    member.want(this.#asked);
+    this.#requested = this.#waiting.length + ahead;
+    member.want(this.#requested);
     this.#model.dispatcher.requestPump(member.group);
   }
 
@@ -345,6 +345,6 @@ class LocalEvent implements TakenEvent {
   }
 }
 
-function takenAway(reason: string): CronosError {
+function revokedError(reason: string): CronosError {
   return new CronosError("CLOSED", `Delivery was revoked: ${reason}`);
 }

@@ -18,8 +18,8 @@ import type { FireLag } from "./fire-lag.ts";
 const COMPARED_MAX = 1000;
 
 /** Returns true if the user may see the topic with this name. */
-export type IsVisible = (topic: string) => boolean;
-const isAny: IsVisible = () => true;
+export type TopicVisibility = (topic: string) => boolean;
+const isAny: TopicVisibility = () => true;
 
 const HINT_LETTERS_MIN = 4;
 
@@ -74,11 +74,11 @@ export class TopicAdmin {
   }
 
   /** Returns a "did you mean" warning if the topic does not exist but a similar name does. */
-  mistyped(ref: TopicRef, isVisible: IsVisible = isAny): string | undefined {
+  mistyped(ref: TopicRef, isVisible: TopicVisibility = isAny): string | undefined {
     const name = nameOf(ref);
     // Short names such as "t1" and "s1" all look similar, so they get no hint.
     if (name.length < HINT_LETTERS_MIN) return undefined;
-    const nearest = nearestName(name, this.#others(ref, isVisible));
+    const nearest = nearestName(name, this.#typoCandidates(ref, isVisible));
     if (nearest === undefined) return undefined;
     return `Topic ${name} has no events yet: did you mean ${nearest}?`;
   }
@@ -87,9 +87,9 @@ export class TopicAdmin {
    * Throws NOT_FOUND if the topic does not exist but a nearly identical name does. Otherwise a typo
    * would report success while leaving the intended topic untouched.
    */
-  refuseMistyped(ref: TopicRef, isVisible: IsVisible = isAny): void {
+  refuseMistyped(ref: TopicRef, isVisible: TopicVisibility = isAny): void {
     const name = nameOf(ref);
-    const meant = slipFor(name, this.#others(ref, isVisible));
+    const meant = slipFor(name, this.#typoCandidates(ref, isVisible));
     if (meant === undefined) return;
     throw new CronosError(
       "NOT_FOUND",
@@ -98,7 +98,7 @@ export class TopicAdmin {
   }
 
   /** Returns the candidate names for a typo suggestion, or none if the topic exists. */
-  #others(ref: TopicRef, isVisible: IsVisible): readonly string[] {
+  #typoCandidates(ref: TopicRef, isVisible: TopicVisibility): readonly string[] {
     const topic = this.#model.catalog.find(ref);
     if (topic !== undefined && topic.awaited === undefined) return [];
     const names = this.#knownIn(namespaceOf(ref)).map((each) => each.name);

@@ -46,7 +46,7 @@ export class Worker implements EventWorker {
   readonly #parts: WorkerParts;
   readonly #concurrency: number;
   readonly #running = new Set<TakenEvent>();
-  readonly #answers = new Set<Promise<void>>();
+  readonly #settlements = new Set<Promise<void>>();
   #source: EventSource;
   #renewal: Promise<void> | undefined;
   #isClosing = false;
@@ -101,7 +101,7 @@ export class Worker implements EventWorker {
     try {
       const runs = Promise.all(Array.from({ length: this.#concurrency }, () => this.#run()));
       await Promise.race([runs, givenUp]);
-      await Promise.all(this.#answers);
+      await Promise.all(this.#settlements);
     } finally {
       await this.#source.close();
       alive.cancel();
@@ -118,7 +118,7 @@ export class Worker implements EventWorker {
         event = await source.take();
       } catch (error) {
         if (!isWorthRetrying(error)) throw error;
-        await (this.#renewal ??= this.#renew(source));
+        await (this.#renewal ??= this.#resubscribe(source));
         continue;
       }
       if (event !== undefined) await this.#handle(event, source);
@@ -126,7 +126,7 @@ export class Worker implements EventWorker {
   }
 
   /** Resubscribes after a delay. All runners share the new subscription. */
-  async #renew(ended: EventSource): Promise<void> {
+  async #resubscribe(ended: EventSource): Promise<void> {
     await Promise.all([ended.close(), this.#pause()]);
     if (!this.#isClosing) this.#source = this.#subscribe();
     this.#renewal = undefined;
@@ -164,10 +164,10 @@ export class Worker implements EventWorker {
         if (this.#options.storeResults === true && typeof result === "string") {
           checkTextSize("Result", result, RESULT_BYTES_MAX);
           // This must precede takeAfter(), which marks an unsettled event as done without a result.
-          this.#answer(current, () => current.ack({ result }));
+          this.#settle(current, () => current.ack({ result }));
         }
         if (!this.#isClosing) event = source.takeAfter(current);
-        this.#answer(current, () => current.ack());
+        this.#settle(current, () => current.ack());
       } catch (error) {
         this.#fail(current, error);
       } finally {
@@ -185,10 +185,10 @@ export class Worker implements EventWorker {
     const nack = () => event.nack(thrownText(error), { stack: thrownStack(error), final });
     const isLogged = !isTakenAway && this.#options.onFailure === undefined;
     if (isLogged && (final || event.isLastAttempt) && !event.isAnswered) {
-      this.#answer(event, () => this.#logDeadLetter({ event, error }, nack()));
+      this.#settle(event, () => this.#logDeadLetter({ event, error }, nack()));
       return;
     }
-    this.#answer(event, nack);
+    this.#settle(event, nack);
     if (!isTakenAway) this.#report({ event, error });
   }
 
@@ -217,10 +217,10 @@ export class Worker implements EventWorker {
     const { timeoutMs } = this.#options;
     // The event doubles as the context, so its signal is created only if the handler reads it.
     const work = this.#parts.clock.handle(() => this.#handler(event, event));
-    return timeoutMs === undefined ? work : this.#within(timeoutMs, event, work);
+    return timeoutMs === undefined ? work : this.#withTimeout(timeoutMs, event, work);
   }
 
-  async #within(timeoutMs: number, event: TakenEvent, work: unknown): Promise<unknown> {
+  async #withTimeout(timeoutMs: number, event: TakenEvent, work: unknown): Promise<unknown> {
     let timer: Timer | undefined;
     const expired = new Promise<never>((_, reject) => {
       timer = this.#parts.clock.after(timeoutMs, () => {
@@ -239,20 +239,20 @@ export class Worker implements EventWorker {
   }
 
   /** Settles the event in the background, unless its handler has already settled it. */
-  #answer(event: TakenEvent, answer: () => Promise<void>): void {
+  #settle(event: TakenEvent, answer: () => Promise<void>): void {
     if (event.isAnswered) return;
     const answered = answer().then(
       () => {
-        this.#answers.delete(answered);
+        this.#settlements.delete(answered);
       },
       (error: unknown) => {
-        this.#answers.delete(answered);
+        this.#settlements.delete(answered);
         // These errors are harmless: the event will be redelivered or belongs to another consumer.
         if (isCronosError(error, "NOT_FOUND") || isCronosError(error, "CLOSED")) return;
         this.#warn(`Event ${event.topic}/${event.id}: ${toCronosError(error).message}`);
       },
     );
-    this.#answers.add(answered);
+    this.#settlements.add(answered);
   }
 
   #report(failure: WorkFailure): void {
@@ -287,7 +287,7 @@ export class Worker implements EventWorker {
    */
   #giveBackAll(): void {
     for (const event of this.#running) {
-      this.#answer(event, () => event.postpone(0));
+      this.#settle(event, () => event.postpone(0));
       event.abort(new CronosError("CLOSED", "Worker is closing"));
     }
     this.#giveUp();

@@ -2,7 +2,7 @@
 import type { Key } from "../../base/key.ts";
 import type { KeySlice, ListedKey, Taking } from "../../models/keys/key-levels.ts";
 
-export interface KeysPlace {
+export interface KeyPrefixScope {
   readonly namespace: string;
   readonly prefix: Key;
 }
@@ -10,12 +10,12 @@ export interface KeysPlace {
 export interface AllKeysApi {
   /** Like scanKeySlice(), across all shards. */
   slice(
-    place: KeysPlace,
+    place: KeyPrefixScope,
     scan: { readonly from: Key; readonly take: (key: ListedKey) => Taking },
   ): Promise<KeySlice>;
   /** Like neighbourOf(), across all shards. */
   neighbour(
-    place: KeysPlace,
+    place: KeyPrefixScope,
     search: { readonly reverse: boolean; readonly isWanted: (key: Key) => boolean },
   ): Promise<Key | undefined>;
   delete(namespace: string, keys: readonly Key[]): Promise<void>;

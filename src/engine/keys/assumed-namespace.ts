@@ -14,12 +14,12 @@ export interface AssumedNamespace {
   readonly id: NamespaceState;
 }
 
-export function namespaceIn(view: ReadView, name: string): AssumedNamespace {
+export function assumedNamespaceIn(view: ReadView, name: string): AssumedNamespace {
   return { name, id: namespaceState(view, name) };
 }
 
 /** Returns the namespace, or throws the error that a real lookup would throw. */
-export function liveNamespace(assumed: AssumedNamespace): SessionNamespace {
+export function requireLiveNamespace(assumed: AssumedNamespace): SessionNamespace {
   if (assumed.id === "missing") throw missingNamespace(assumed.name);
   if (assumed.id === "removed") throw beingRemoved(assumed.name);
   return assumed as SessionNamespace;

@@ -39,9 +39,9 @@ import type {
   SortedRangeOptions,
   SortedScope,
 } from "./collections-api.ts";
-import { change, inOurWords } from "./scope-errors.ts";
+import { writeKeyAtomically, translateKeyErrors } from "./scope-errors.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
-import { copyOf, keyOf, storedBytes } from "./zmap-scope.ts";
+import { copyBytes, keyOf, storedBytes } from "./zmap-scope.ts";
 
 type ModelFunction<Request, Result> = (tx: Transaction, keys: KeyContext, of: Request) => Result;
 
@@ -55,11 +55,11 @@ class CollectionScope {
   }
 
   protected read<Request, T>(key: Bytes, run: ModelFunction<Request, T>, request: Request): T {
-    return inOurWords(key, () => run(this.#tx, this.#keys, request));
+    return translateKeyErrors(key, () => run(this.#tx, this.#keys, request));
   }
 
   protected write<Request, T>(key: Bytes, run: ModelFunction<Request, T>, request: Request): T {
-    return change(this.#tx, key, () => run(this.#tx, this.#keys, request));
+    return writeKeyAtomically(this.#tx, key, () => run(this.#tx, this.#keys, request));
   }
 }
 
@@ -75,11 +75,13 @@ export class ListsInTransaction extends CollectionScope implements ListScope {
   }
 
   pop(key: Bytes): Buffer | undefined {
-    return copyOf(this.write(key, popElements, { key: keyOf(key), end: "right", count: 1 })?.[0]);
+    return copyBytes(
+      this.write(key, popElements, { key: keyOf(key), end: "right", count: 1 })?.[0],
+    );
   }
 
   shift(key: Bytes): Buffer | undefined {
-    return copyOf(this.write(key, popElements, { key: keyOf(key), end: "left", count: 1 })?.[0]);
+    return copyBytes(this.write(key, popElements, { key: keyOf(key), end: "left", count: 1 })?.[0]);
   }
 
   take(key: Bytes): Buffer | undefined {
@@ -95,7 +97,7 @@ export class ListsInTransaction extends CollectionScope implements ListScope {
   }
 
   at(key: Bytes, index: number): Buffer | undefined {
-    return copyOf(this.read(key, getElement, { key: keyOf(key), index }));
+    return copyBytes(this.read(key, getElement, { key: keyOf(key), index }));
   }
 
   set(key: Bytes, index: number, value: Value): void {

@@ -11,7 +11,7 @@
 import { joinKey, keyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
-import type { ToldKey } from "./pubsub.ts";
+import type { NotifiedKey } from "./pubsub.ts";
 
 const KEPT_BYTES_MAX = 128 * 1024 * 1024;
 /** The approximate memory overhead per tracked key and per reader. */
@@ -29,19 +29,19 @@ export interface KeyTracker {
   /** The client's own operation context, if it does not want invalidations for its own writes. */
   readonly ignored: object | undefined;
   /** Returns true if the client may learn the key's name. This is checked only in prefix mode. */
-  mayKnow(about: ToldKey): boolean;
+  mayKnow(about: NotifiedKey): boolean;
   /** Invalidates these keys in the client's cache, or all keys if `keys` is undefined. */
   forget(keys: readonly Key[] | undefined): void;
 }
 
-export interface ChangedKey extends ToldKey {
+export interface ChangedKey extends NotifiedKey {
   readonly namespaceId: number;
   /** The context of the operation that changed the key. */
   readonly by: object;
 }
 
 /** Forwards changes to the trackers in other shards' processes. */
-export interface OtherTrackers {
+export interface RemoteTrackers {
   readonly isOn: boolean;
   changed(change: ChangedKey): void;
   /** Called when the first local tracker is added or the last one is removed. */
@@ -49,7 +49,7 @@ export interface OtherTrackers {
 }
 
 export class KeyTracking {
-  others: OtherTrackers | undefined;
+  others: RemoteTrackers | undefined;
   readonly #trackers = new Map<number, KeyTracker>();
   /** The tracker ids for each namespace and key. Some ids may belong to removed trackers. */
   readonly #readers = new Map<Key, number | Set<number>>();
@@ -92,7 +92,7 @@ export class KeyTracking {
   /** Sets the maximum number of tracked keys. With 0, only the memory limit applies. */
   set keysMax(count: number) {
     this.#keysMax = count;
-    this.#makeRoom();
+    this.#evict();
   }
 
   newId(): number {
@@ -135,7 +135,7 @@ export class KeyTracking {
         this.#keptBytes += ENTRY_BYTES + row.length;
       }
     }
-    this.#makeRoom();
+    this.#evict();
   }
 
   /** Whether the tracker has read the key since its last invalidation. */
@@ -153,9 +153,10 @@ export class KeyTracking {
   /** Notifies only this process's trackers of a change. */
   hear(change: ChangedKey): void {
     const { namespaceId, key, by } = change;
-    this.#tell(joinKey(keyU32(namespaceId), key), by);
+    this.#invalidate(joinKey(keyU32(namespaceId), key), by);
     if (this.#prefixes.size === 0) return;
-    if (this.#changes.push(change) === 1) void Promise.resolve().then(() => this.#tellTogether());
+    if (this.#changes.push(change) === 1)
+      void Promise.resolve().then(() => this.#notifyPrefixTrackers());
   }
 
   /** Makes every tracker flush its whole cache. */
@@ -165,7 +166,7 @@ export class KeyTracking {
   }
 
   /** Sends an invalidation to a key's readers and stops tracking the key. */
-  #tell(row: Key, by: object | undefined): void {
+  #invalidate(row: Key, by: object | undefined): void {
     const readers = this.#readers.get(row);
     if (readers === undefined) return;
     const ids = typeof readers === "number" ? [readers] : [...readers];
@@ -181,7 +182,7 @@ export class KeyTracking {
     }
   }
 
-  #tellTogether(): void {
+  #notifyPrefixTrackers(): void {
     const changes = this.#changes;
     this.#changes = [];
     for (const [prefix, trackers] of this.#prefixes) {
@@ -200,7 +201,7 @@ export class KeyTracking {
     }
   }
 
-  #makeRoom(): void {
+  #evict(): void {
     const keysMax = this.#keysMax === 0 ? Number.POSITIVE_INFINITY : this.#keysMax;
     if (this.#readers.size - keysMax > DROPPED_SINGLY_MAX) {
       this.allChanged();
@@ -209,7 +210,7 @@ export class KeyTracking {
     while (this.#readers.size > keysMax || this.#keptBytes > KEPT_BYTES_MAX) {
       const oldest = this.#oldest.next();
       if (oldest.done === true) this.#oldest = this.#readers.keys();
-      else this.#tell(oldest.value, undefined);
+      else this.#invalidate(oldest.value, undefined);
     }
   }
 

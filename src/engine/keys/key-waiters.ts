@@ -29,7 +29,7 @@ export interface AwaitedKeys {
   readonly timeoutMs: number;
 }
 
-export interface WaitRequest<T> extends AwaitedKeys {
+export interface KeyWaitRequest<T> extends AwaitedKeys {
   /**
    * Retries the command on a written key, against the tip (the newest state). Returning a result or
    * throwing ends the wait. If it returns undefined, it must not have written the key, or it would
@@ -54,7 +54,7 @@ export interface KeyWait<T> {
   cancel(): void;
 }
 
-export interface WatchRequest extends AwaitedKeys, Pick<WaitRequest<unknown>, "noticesRemoval"> {
+export interface WatchRequest extends AwaitedKeys, Pick<KeyWaitRequest<unknown>, "noticesRemoval"> {
   /**
    * True if the remote command may remove elements. Later waiters then wait for each offer to
    * finish.
@@ -66,7 +66,7 @@ export interface WatchRequest extends AwaitedKeys, Pick<WaitRequest<unknown>, "n
 type Offer = (key: Key) => Promise<unknown>;
 
 interface Waiter {
-  readonly request: WaitRequest<unknown>;
+  readonly request: KeyWaitRequest<unknown>;
   readonly watcher: { readonly offer: Offer; readonly isWrite: boolean } | undefined;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
@@ -111,7 +111,7 @@ export class KeyWaiters {
   /**
    * Waits for writes to the keys. The caller must have just tried them against the newest state.
    */
-  wait<T>(request: WaitRequest<T>): KeyWait<T> {
+  wait<T>(request: KeyWaitRequest<T>): KeyWait<T> {
     return this.#add(request, undefined);
   }
 
@@ -122,7 +122,7 @@ export class KeyWaiters {
     return this.#add({ ...request, attempt: () => undefined }, { offer, isWrite: request.isWrite });
   }
 
-  #add<T>(request: WaitRequest<T>, watcher: Waiter["watcher"]): KeyWait<T> {
+  #add<T>(request: KeyWaitRequest<T>, watcher: Waiter["watcher"]): KeyWait<T> {
     if (this.#isClosed) throw closedError();
     const space = request.space();
     let waiter!: Waiter;
@@ -242,12 +242,12 @@ export class KeyWaiters {
       const result = request.attempt(queue.key);
       if (result !== undefined) this.#end(waiter).resolve(result);
     } catch (error) {
-      if (error instanceof RowsLockedError) this.#retryInTurn(waiter, queue, error);
+      if (error instanceof RowsLockedError) this.#retryAfterLock(waiter, queue, error);
       else this.#end(waiter).reject(error);
     }
   }
 
-  #retryInTurn(waiter: Waiter, queue: Queue, locked: RowsLockedError): void {
+  #retryAfterLock(waiter: Waiter, queue: Queue, locked: RowsLockedError): void {
     waiter.isHeld = true;
     const retry = async (): Promise<void> => {
       this.#release(waiter);

@@ -78,7 +78,10 @@ export function withWaiting<Target extends WaitingTarget>(
 }
 
 /** Returns the wait's result, and cancels the wait if `signal` aborts. */
-export function endOf(wait: KeyWait<unknown>, signal: AbortSignal | undefined): Promise<unknown> {
+export function abortableWait(
+  wait: KeyWait<unknown>,
+  signal: AbortSignal | undefined,
+): Promise<unknown> {
   const cancel = (): void => wait.cancel();
   signal?.addEventListener("abort", cancel, { once: true });
   return wait.result.finally(() => signal?.removeEventListener("abort", cancel));

@@ -37,9 +37,9 @@ import type {
   KeySetResult,
   KeysScope,
 } from "./keys-api.ts";
-import { change, inOurWords } from "./scope-errors.ts";
+import { writeKeyAtomically, translateKeyErrors } from "./scope-errors.ts";
 import type { Bytes, Value } from "./zmap-api.ts";
-import { copyOf, keyOf, storedBytes } from "./zmap-scope.ts";
+import { copyBytes, keyOf, storedBytes } from "./zmap-scope.ts";
 
 /** The number of keys examined per page of a scan. */
 const PAGE_KEYS = 256;
@@ -112,15 +112,15 @@ class KeysInTransaction implements KeysScope {
   }
 
   get(key: Bytes): Buffer | undefined {
-    return inOurWords(key, () => copyOf(getString(this.#tx, this.#keys, keyOf(key))));
+    return translateKeyErrors(key, () => copyBytes(getString(this.#tx, this.#keys, keyOf(key))));
   }
 
   set(key: Bytes, value: Value, options: KeySetOptions = {}): KeySetResult {
     const rules = setRules(options, this.#keys.now);
-    return change(this.#tx, key, () => {
+    return writeKeyAtomically(this.#tx, key, () => {
       const request = { ...rules, key: keyOf(key), value: storedBytes(value) };
       const { stored, old } = setStringIf(this.#tx, this.#keys, request);
-      return { stored, old: copyOf(old) };
+      return { stored, old: copyBytes(old) };
     });
   }
 
@@ -128,7 +128,7 @@ class KeysInTransaction implements KeysScope {
     const tx = this.#tx;
     const keys = this.#keys;
     const deleted = (): Bytes[] => names.filter((name) => deleteKey(tx, keys, keyOf(name)));
-    return change(tx, names[0] ?? "", () => deleted().length);
+    return writeKeyAtomically(tx, names[0] ?? "", () => deleted().length);
   }
 
   exists(...keys: Bytes[]): number {
@@ -139,7 +139,7 @@ class KeysInTransaction implements KeysScope {
   expire(key: Bytes, ms: number): boolean {
     const expiresAt = expiryAfter("ms", ms, { unitMs: 1, now: this.#keys.now, min: 0 });
     const expiry = { key: keyOf(key), expiresAt, condition: {} };
-    return change(this.#tx, key, () => expireKey(this.#tx, this.#keys, expiry));
+    return writeKeyAtomically(this.#tx, key, () => expireKey(this.#tx, this.#keys, expiry));
   }
 
   ttl(key: Bytes): number | undefined {
@@ -149,12 +149,14 @@ class KeysInTransaction implements KeysScope {
   }
 
   persist(key: Bytes): boolean {
-    return change(this.#tx, key, () => persistKey(this.#tx, this.#keys, keyOf(key)));
+    return writeKeyAtomically(this.#tx, key, () => persistKey(this.#tx, this.#keys, keyOf(key)));
   }
 
   increment(key: Bytes, by: bigint | number = 1n): bigint {
     const increment = { key: keyOf(key), by: BigInt(by) };
-    return change(this.#tx, key, () => incrementString(this.#tx, this.#keys, increment));
+    return writeKeyAtomically(this.#tx, key, () =>
+      incrementString(this.#tx, this.#keys, increment),
+    );
   }
 
   type(key: Bytes): KeyTypeName | undefined {
@@ -187,7 +189,7 @@ class HashesInTransaction implements HashScope {
 
   get(key: Bytes, field: Bytes): Buffer | undefined {
     const place = { key: keyOf(key), name: keyOf(field) };
-    return inOurWords(key, () => copyOf(getField(this.#tx, this.#keys, place)));
+    return translateKeyErrors(key, () => copyBytes(getField(this.#tx, this.#keys, place)));
   }
 
   set(key: Bytes, fields: Readonly<Record<string, Value>>): number {
@@ -195,18 +197,20 @@ class HashesInTransaction implements HashScope {
       return [keyOf(field), storedBytes(value)] as const;
     });
     if (pairs.length === 0) return 0;
-    return change(this.#tx, key, () => {
+    return writeKeyAtomically(this.#tx, key, () => {
       return setFields(this.#tx, this.#keys, { key: keyOf(key), fields: pairs });
     });
   }
 
   delete(key: Bytes, ...fields: Bytes[]): number {
     const removal = { key: keyOf(key), names: fields.map(keyOf) };
-    return change(this.#tx, key, () => deleteFields(this.#tx, this.#keys, removal));
+    return writeKeyAtomically(this.#tx, key, () => deleteFields(this.#tx, this.#keys, removal));
   }
 
   getAll(key: Bytes): HashEntry[] {
-    const fields = inOurWords(key, () => listFields(this.#tx, this.#keys, { key: keyOf(key) }));
+    const fields = translateKeyErrors(key, () =>
+      listFields(this.#tx, this.#keys, { key: keyOf(key) }),
+    );
     return fields.map(([name, value]) => {
       return { field: keyToBytes(name), value: Buffer.from(value) };
     });
@@ -214,7 +218,7 @@ class HashesInTransaction implements HashScope {
 
   increment(key: Bytes, field: Bytes, by: bigint | number = 1n): bigint {
     const increment = { key: keyOf(key), name: keyOf(field), by: BigInt(by) };
-    return change(this.#tx, key, () => incrementField(this.#tx, this.#keys, increment));
+    return writeKeyAtomically(this.#tx, key, () => incrementField(this.#tx, this.#keys, increment));
   }
 }
 

@@ -5,10 +5,10 @@ import { expireKey } from "../../models/keys/generic.ts";
 import { countKeys } from "../../models/keys/keys.ts";
 import { setString } from "../../models/keys/strings.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
-import { KeysShared } from "./keys-shared.ts";
+import { SharedKeyState } from "./keys-shared.ts";
 import { KeyspaceEvents } from "./keyspace-events.ts";
 import { PubSub } from "./pubsub.ts";
-import { SessionKeys } from "./session-keys.ts";
+import { SessionKeyContext } from "./session-keys.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 
 const value = Buffer.from("v");
@@ -17,7 +17,7 @@ async function fixture() {
   const { shard, clock, pass } = await keysFixture();
   const events = new KeyspaceEvents(new PubSub());
   const warnings: string[] = [];
-  const service = new KeysShared({
+  const service = new SharedKeyState({
     shard,
     clock,
     events,
@@ -29,7 +29,7 @@ async function fixture() {
 
 test("KeysService: keys expire in every namespace, including keys from before a restart", async () => {
   const { shard, clock, pass, events, service, warnings } = await fixture();
-  const keys = new SessionKeys(service, globalNamespace);
+  const keys = new SessionKeyContext(service, globalNamespace);
   keys.move({ id: 5, name: "a.b" }, clock.now());
   shard.run((tx) => {
     setString(tx, keys, { key: "k", value });
@@ -39,7 +39,7 @@ test("KeysService: keys expire in every namespace, including keys from before a 
   service.close();
   const random = new SeededRandom(2);
   const warn = (message: string): unknown => warnings.push(message);
-  const next = new KeysShared({ shard, clock, events, random, warn });
+  const next = new SharedKeyState({ shard, clock, events, random, warn });
   assert.equal(next.nextExpiry, clock.now() + 50);
   await pass(50);
   assert.equal(countKeys(shard.durable, space), 0);
@@ -47,9 +47,9 @@ test("KeysService: keys expire in every namespace, including keys from before a 
   assert.deepEqual(warnings, []);
 });
 
-test("SessionKeys: works in the namespace it was moved to", async () => {
+test("SessionKeyContext: works in the namespace it was moved to", async () => {
   const { shard, clock, service } = await fixture();
-  const keys = new SessionKeys(service, globalNamespace);
+  const keys = new SessionKeyContext(service, globalNamespace);
   keys.move(globalNamespace, clock.now());
   const first = keys.space;
   keys.move({ id: 3, name: "other" }, clock.now());
@@ -60,9 +60,9 @@ test("SessionKeys: works in the namespace it was moved to", async () => {
   assert.equal(countKeys(shard.tip, keys.space), 0);
 });
 
-test("KeysShared: expired keys are not removed during a client pause", async () => {
+test("SharedKeyState: expired keys are not removed during a client pause", async () => {
   const { shard, clock, pass, events, service } = await fixture();
-  const keys = new SessionKeys(service, globalNamespace);
+  const keys = new SessionKeyContext(service, globalNamespace);
   keys.move(globalNamespace, clock.now());
   shard.run((tx) => {
     setString(tx, keys, { key: "k", value });

@@ -19,7 +19,7 @@ import type { SessionNamespace } from "../common/session-namespace.ts";
 /** The maximum number of cached keyspaces. */
 const SPACES_MAX = 10_000;
 
-export interface KeysSharedOptions {
+export interface SharedKeyStateOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly random: Random;
@@ -34,7 +34,7 @@ interface KnownSpace {
   readonly namespace: SessionNamespace;
 }
 
-export class KeysShared implements KeyWatcher {
+export class SharedKeyState implements KeyWatcher {
   readonly random: Random;
   readonly cursors: ScanCursors;
   readonly waiters: KeyWaiters;
@@ -44,12 +44,12 @@ export class KeysShared implements KeyWatcher {
   heldUntil: ((namespaceId: number, key: Key) => Promise<unknown> | undefined) | undefined;
   readonly #events: KeyspaceEvents;
   readonly #runner: ExpiryRunner;
-  readonly #current: NonNullable<KeysSharedOptions["current"]>;
+  readonly #current: NonNullable<SharedKeyStateOptions["current"]>;
   readonly #spaces = new Map<number, KnownSpace>();
   /** Ids of removed namespaces, whose keys still expire. */
   readonly #nameless = new Set<number>();
 
-  constructor(options: KeysSharedOptions) {
+  constructor(options: SharedKeyStateOptions) {
     const { shard, clock, random, events, warn, current = (same) => same } = options;
     this.#current = current;
     this.random = random;

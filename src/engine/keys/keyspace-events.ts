@@ -89,7 +89,7 @@ export class KeyspaceEvents {
     const letters = new Set(text.replace("A", allLetters));
     const told = letters.has("K") || letters.has("E");
     this.#letters = told ? [...letters].join("") : "";
-    this.#setting = shownSetting(letters);
+    this.#setting = formatSetting(letters);
   }
 
   /** Publishes an event if its class is enabled. Call it when the change is durable. */
@@ -110,7 +110,7 @@ export class KeyspaceEvents {
 }
 
 /** Formats the setting in canonical order, abbreviating with "A" where possible. */
-function shownSetting(letters: ReadonlySet<string>): string {
+function formatSetting(letters: ReadonlySet<string>): string {
   const all = [...allLetters].every((letter) => letters.has(letter));
   const shown = all ? "A" : [...allLetters].filter((letter) => letters.has(letter)).join("");
   return shown + [..."KEmn"].filter((letter) => letters.has(letter)).join("");

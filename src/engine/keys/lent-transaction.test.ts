@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bytes, hasCode, openTestShard, rowsOf } from "../../../test/support/test-shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { LentTransaction } from "./lent-transaction.ts";
+import { RevocableTransaction } from "./lent-transaction.ts";
 
-test("LentTransaction forwards every call until end(), and none afterwards", async () => {
+test("RevocableTransaction forwards every call until end(), and none afterwards", async () => {
   const { shard } = await openTestShard();
   const hooks: string[] = [];
   const steps: readonly ((tx: Transaction) => unknown)[] = [
@@ -22,9 +22,9 @@ test("LentTransaction forwards every call until end(), and none afterwards", asy
     (tx) => tx.onUndone(() => hooks.push("undone")),
     (tx) => tx.onDurable(() => hooks.push("durable")),
   ];
-  let kept: LentTransaction | undefined;
+  let kept: RevocableTransaction | undefined;
   await shard.execute((tx) => {
-    kept = new LentTransaction(tx);
+    kept = new RevocableTransaction(tx);
     assert.equal(kept.now, tx.now);
     for (const step of steps) step(kept);
     kept.end();

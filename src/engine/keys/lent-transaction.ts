@@ -9,22 +9,22 @@ import type { Key } from "../../base/key.ts";
 import type { MergeFunction, Transaction } from "../../shard/transaction.ts";
 import type { RangeOptions, Row } from "../../store/base-tree.ts";
 
-export class LentTransaction implements Transaction {
+export class RevocableTransaction implements Transaction {
   readonly now: ShardTimeMs;
-  #lender: Transaction | undefined;
+  #inner: Transaction | undefined;
 
   constructor(lender: Transaction) {
-    this.#lender = lender;
+    this.#inner = lender;
     this.now = lender.now;
   }
 
   /** Makes every later call throw CLOSED. */
   end(): void {
-    this.#lender = undefined;
+    this.#inner = undefined;
   }
 
   get #tx(): Transaction {
-    if (this.#lender !== undefined) return this.#lender;
+    if (this.#inner !== undefined) return this.#inner;
     throw new CronosError(
       "CLOSED",
       "Transaction has ended: its tx object can be used only until the function returns",

@@ -25,7 +25,7 @@ import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { NamesBelow } from "../auth/namespace-access.ts";
+import type { ListDescendantNamespaces } from "../auth/namespace-access.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { NamespacesApi } from "./namespaces-api.ts";
@@ -69,7 +69,7 @@ export class NamespacesService {
    * Like `api`, for a restricted user. `check` runs inside each transaction, so it sees the current
    * tree, and throws if the operation is not allowed.
    */
-  apiFor(check: (namesBelow: NamesBelow) => void): NamespacesApi {
+  apiFor(check: (namesBelow: ListDescendantNamespaces) => void): NamespacesApi {
     const checkIn = (tx: Transaction): void => check((path) => namespacesBelow(tx, path));
     const execute = <T>(operation: (tx: Transaction) => T): Promise<T> => {
       return this.#shard.execute((tx) => {

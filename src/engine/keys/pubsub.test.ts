@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { PubSub } from "./pubsub.ts";
-import type { PubSubMessage, Subscriber } from "./pubsub.ts";
+import type { PubSubMessage, PubSubSubscriber } from "./pubsub.ts";
 
-class Listener implements Subscriber {
+class Listener implements PubSubSubscriber {
   readonly heard: string[] = [];
 
   receive({ kind, pattern, channel, payload }: PubSubMessage): void {

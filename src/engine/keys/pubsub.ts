@@ -19,13 +19,13 @@ export interface PubSubMessage {
   /** The message body. The buffer is not reused, so subscribers may keep it. */
   readonly payload: Uint8Array;
   /** The key of a keyspace notification: only users who may read it get the message. */
-  readonly about?: ToldKey | undefined;
+  readonly about?: NotifiedKey | undefined;
 }
 
 /**
  * The key that a notification refers to. Both fields are binary strings, for matching ACL rules.
  */
-export interface ToldKey {
+export interface NotifiedKey {
   readonly key: Key;
   /** The full name of the key's namespace. */
   readonly namespace: string;
@@ -34,13 +34,13 @@ export interface ToldKey {
 /**
  * A subscriber. receive() runs synchronously during publish, so it must be fast and must not throw.
  */
-export interface Subscriber {
+export interface PubSubSubscriber {
   /** True if this is a proxy for a subscriber in another shard's process. */
   readonly isRemote?: boolean;
   receive(message: PubSubMessage): void;
 }
 
-type Subscribers = Map<string, Set<Subscriber>>;
+type Subscribers = Map<string, Set<PubSubSubscriber>>;
 
 export class PubSub {
   /** Called when a local subscription begins (1) or ends (-1). */
@@ -51,13 +51,13 @@ export class PubSub {
     shard: new Map(),
   };
 
-  subscribe(kind: SubscriptionKind, name: string, subscriber: Subscriber): void {
+  subscribe(kind: SubscriptionKind, name: string, subscriber: PubSubSubscriber): void {
     const subscribers = this.#subscribers[kind];
     getOrCreate(subscribers, name, () => new Set()).add(subscriber);
     if (subscriber.isRemote !== true) this.onChange?.(kind, name, 1);
   }
 
-  unsubscribe(kind: SubscriptionKind, name: string, subscriber: Subscriber): void {
+  unsubscribe(kind: SubscriptionKind, name: string, subscriber: PubSubSubscriber): void {
     const known = this.#subscribers[kind].get(name);
     if (known?.delete(subscriber) !== true) return;
     if (known.size === 0) this.#subscribers[kind].delete(name);
@@ -65,7 +65,7 @@ export class PubSub {
   }
 
   /** Returns this process's subscribers to exactly this name. */
-  own(kind: SubscriptionKind, name: string): Subscriber[] {
+  own(kind: SubscriptionKind, name: string): PubSubSubscriber[] {
     return [...(this.#subscribers[kind].get(name) ?? [])].filter((each) => each.isRemote !== true);
   }
 
@@ -73,7 +73,7 @@ export class PubSub {
    * Sends a message to the channel's subscribers, then to matching patterns. Returns the receiver
    * count.
    */
-  publish(channel: string, payload: Uint8Array, about?: ToldKey): number {
+  publish(channel: string, payload: Uint8Array, about?: NotifiedKey): number {
     const { channel: channels, pattern: patterns } = this.#subscribers;
     let receivers = send(channels.get(channel), {
       kind: "channel",
@@ -122,7 +122,10 @@ export class PubSub {
   }
 }
 
-function send(subscribers: ReadonlySet<Subscriber> | undefined, message: PubSubMessage): number {
+function send(
+  subscribers: ReadonlySet<PubSubSubscriber> | undefined,
+  message: PubSubMessage,
+): number {
   if (subscribers === undefined) return 0;
   for (const subscriber of subscribers) subscriber.receive(message);
   return subscribers.size;

@@ -9,14 +9,14 @@ import type { Key } from "../../base/key.ts";
 
 const CURSORS_MAX = 16_384;
 
-interface Place {
+interface ScanPosition {
   /** The row prefix of the keyspace or collection being scanned. */
   readonly of: Key;
   readonly from: Key;
 }
 
 export class ScanCursors {
-  readonly #places = new Map<number, Place>();
+  readonly #positions = new Map<number, ScanPosition>();
   #last: number;
   #step = 1;
 
@@ -34,10 +34,10 @@ export class ScanCursors {
   /** Returns a new nonzero cursor that continues the scan of prefix `of` at `from`. */
   add(of: Key, from: Key): number {
     this.#last += this.#step;
-    this.#places.set(this.#last, { of, from });
-    if (this.#places.size > CURSORS_MAX) {
-      for (const oldest of this.#places.keys()) {
-        this.#places.delete(oldest);
+    this.#positions.set(this.#last, { of, from });
+    if (this.#positions.size > CURSORS_MAX) {
+      for (const oldest of this.#positions.keys()) {
+        this.#positions.delete(oldest);
         break;
       }
     }
@@ -46,7 +46,7 @@ export class ScanCursors {
 
   /** Returns the cursor's position, or "" (the start) if the cursor is unknown. */
   find(cursor: number, of: Key): Key {
-    const place = this.#places.get(cursor);
+    const place = this.#positions.get(cursor);
     return place?.of === of ? place.from : "";
   }
 }

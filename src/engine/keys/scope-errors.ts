@@ -5,8 +5,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { Bytes } from "./zmap-api.ts";
 
 /** Runs a write in a savepoint, so that a failure changes nothing even if the caller catches it. */
-export function change<T>(tx: Transaction, key: Bytes, operation: () => T): T {
-  return inOurWords(key, () => tx.savepoint(operation));
+export function writeKeyAtomically<T>(tx: Transaction, key: Bytes, operation: () => T): T {
+  return translateKeyErrors(key, () => tx.savepoint(operation));
 }
 
 /** The maximum number of characters of a key in an error message. */
@@ -16,7 +16,7 @@ const KEY_SHOWN_MAX = 100;
  * Runs the operation and converts Redis-style errors to a CronosError that names the key. The Redis
  * error prefix is kept in `details.word`.
  */
-export function inOurWords<T>(key: Bytes, operation: () => T): T {
+export function translateKeyErrors<T>(key: Bytes, operation: () => T): T {
   try {
     return operation();
   } catch (error) {

@@ -4,17 +4,17 @@
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Keyspace } from "../../models/keys/rows.ts";
 import { databaseId, databasePath } from "../../models/namespaces/databases.ts";
-import type { KeysShared } from "./keys-shared.ts";
+import type { SharedKeyState } from "./keys-shared.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 
-export class SessionKeys implements KeyContext {
+export class SessionKeyContext implements KeyContext {
   /** The state shared by all sessions, which is notified of key changes. */
-  readonly watcher: KeysShared;
+  readonly watcher: SharedKeyState;
   #namespace: SessionNamespace;
   #space: Keyspace;
   #now = 0;
 
-  constructor(watcher: KeysShared, namespace: SessionNamespace) {
+  constructor(watcher: SharedKeyState, namespace: SessionNamespace) {
     this.watcher = watcher;
     this.#namespace = namespace;
     this.#space = watcher.spaceOf(namespace);

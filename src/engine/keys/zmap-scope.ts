@@ -36,7 +36,7 @@ import type { Bytes, Value, ZMapNumbers, ZMapRange, ZMapScope } from "./zmap-api
  */
 export function zmapScope(tx: Transaction, space: ZSpace): ZMapScope {
   return {
-    get: (key) => copyOf(zget(tx, space, keyOf(key))),
+    get: (key) => copyBytes(zget(tx, space, keyOf(key))),
     set: (key, value) => zset(tx, space, { key: keyOf(key), value: storedBytes(value) }),
     delete: (key) => zdel(tx, space, keyOf(key)),
     deleteRange: ({ begin, end }) => {
@@ -144,6 +144,6 @@ function typeOf(value: unknown): string {
   return value.constructor?.name ?? "an object";
 }
 
-export function copyOf(bytes: Uint8Array | undefined): Buffer | undefined {
+export function copyBytes(bytes: Uint8Array | undefined): Buffer | undefined {
   return bytes === undefined ? undefined : Buffer.from(bytes);
 }

@@ -86,7 +86,7 @@ export class ZMapWatches {
     let failure = new CronosError("CLOSED", "Database is closed");
     let fellBehind = false;
     try {
-      for await (const record of records) this.#look(record);
+      for await (const record of records) this.#checkRecord(record);
     } catch (error) {
       fellBehind = isCronosError(error, "OUT_OF_RANGE");
       failure = toCronosError(error);
@@ -104,7 +104,7 @@ export class ZMapWatches {
     }
   }
 
-  #look(record: LogRecord): void {
+  #checkRecord(record: LogRecord): void {
     const touched = new Set<Key>();
     const note = (key: Key): void => {
       if (this.#watches.has(key)) touched.add(key);

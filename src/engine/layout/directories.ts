@@ -10,7 +10,7 @@ export function shardDirectory(dataDir: string, shard: number): string {
 }
 
 /** Returns the numbers of all shards except the meta shard, in ascending order. */
-export async function furtherShards(disk: Disk, dataDir: string): Promise<number[]> {
+export async function listNonMetaShards(disk: Disk, dataDir: string): Promise<number[]> {
   const parent = `${dataDir}/shards`;
   // Errors are ignored here, because opening the directory reports them.
   if (!(await disk.exists(parent).catch(() => false))) return [];
@@ -27,7 +27,7 @@ export async function furtherShards(disk: Disk, dataDir: string): Promise<number
  */
 export async function shardsOfNode(disk: Disk, dataDir: string): Promise<number[]> {
   const found: number[] = [];
-  for (const shard of [META_SHARD, ...(await furtherShards(disk, dataDir))]) {
+  for (const shard of [META_SHARD, ...(await listNonMetaShards(disk, dataDir))]) {
     if (await disk.exists(`${shardDirectory(dataDir, shard)}/node`)) found.push(shard);
   }
   return found;

@@ -17,13 +17,13 @@ const idBytes = Buffer.alloc(4);
  * Returns the slot of a namespace's ordered map. "global" has slot 0, which stays on the meta
  * shard.
  */
-export function mapSlot(namespaceId: number): number {
+export function orderedMapSlot(namespaceId: number): number {
   idBytes.writeUInt32BE(namespaceId);
   return crc16(idBytes) % SLOTS;
 }
 
 /** The inherited SlotMap describes keys, but `shards` and `isMoving` also cover ordered maps. */
-export class Placement extends SlotMap {
+export class ShardPlacement extends SlotMap {
   override readonly shards: readonly number[];
   readonly maps: SlotMap;
 
@@ -40,14 +40,14 @@ export class Placement extends SlotMap {
   }
 
   ownerOfMap(namespaceId: number): number {
-    return this.maps.ownerOf(mapSlot(namespaceId));
+    return this.maps.ownerOf(orderedMapSlot(namespaceId));
   }
 
   /**
    * Returns the shard that the namespace's map is moving from, or undefined if it is not moving.
    */
   sourceOfMap(namespaceId: number): number | undefined {
-    return this.maps.sourceOf(mapSlot(namespaceId));
+    return this.maps.sourceOf(orderedMapSlot(namespaceId));
   }
 
   /** Returns the shards from which `owner` is receiving ordered maps. */
@@ -56,10 +56,10 @@ export class Placement extends SlotMap {
     return [...new Set(own.flatMap(([, , , source]) => source ?? []))];
   }
 
-  override towards(wanted: SlotMap): Placement {
+  override towards(wanted: SlotMap): ShardPlacement {
     const { ranges } = super.towards(wanted);
     const maps = this.maps.towards(wanted).ranges;
-    const next = new Placement({ version: this.version + 1, ranges, maps });
+    const next = new ShardPlacement({ version: this.version + 1, ranges, maps });
     return next.isMoving ? next : this;
   }
 
@@ -67,8 +67,8 @@ export class Placement extends SlotMap {
     return super.hasReached(wanted) && this.maps.hasReached(wanted);
   }
 
-  override settled(): Placement {
-    return new Placement({ ...super.settled().toJSON(), maps: this.maps.settled().ranges });
+  override settled(): ShardPlacement {
+    return new ShardPlacement({ ...super.settled().toJSON(), maps: this.maps.settled().ranges });
   }
 
   override toJSON(): StoredPlacement {

@@ -1,17 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
-import { hasReached, reachedKey } from "./rows.ts";
+import { hasReachedMapVersion, reachedVersionKey } from "./rows.ts";
 
 test("all shards know the completed map version, also in an older directory", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const { version } = all.shards(0).routes.map;
   const reached = (of: number): boolean[] => {
-    return [0, 1, 2].map((shard) => hasReached(all.engine(shard).shardParts.shard.tip, of));
+    return [0, 1, 2].map((shard) =>
+      hasReachedMapVersion(all.engine(shard).shardParts.shard.tip, of),
+    );
   };
   assert.deepEqual(reached(version), [true, true, true]);
   assert.deepEqual(reached(version - 1), [false, false, false]);
-  await all.until(all.engine(0).shardParts.shard.execute((tx) => tx.delete(reachedKey)));
+  await all.until(all.engine(0).shardParts.shard.execute((tx) => tx.delete(reachedVersionKey)));
   assert.deepEqual(reached(version), [false, false, false]);
   await all.until(all.shards(0).balancer.reached());
   assert.deepEqual(reached(version), [true, true, true]);

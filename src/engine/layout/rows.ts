@@ -3,7 +3,7 @@
  * number of its kind. See docs/design/formats/shards.md for details.
  *
  *   kind         row key after "X" + kind   value
- *   0  identity  nothing                    JSON of Identity; not on the meta shard
+ *   0  identity  nothing                    JSON of ShardIdentity; not on the meta shard
  *   1  map       nothing                    JSON of StoredPlacement
  *   2  prepared  id of a transaction        u32 n, n bytes JSON of PreparedHeader, mutations
  *   3  decision  id of a transaction        empty: the transaction is committed
@@ -26,52 +26,52 @@ import { SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
 import { readJson } from "../../models/events/topics/rows.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
-import { Placement } from "./placement.ts";
+import { ShardPlacement } from "./placement.ts";
 import type { StoredPlacement } from "./placement.ts";
 
 export const identityKey: Key = `X${keyU8(0)}`;
-export const mapKey: Key = `X${keyU8(1)}`;
+export const slotMapKey: Key = `X${keyU8(1)}`;
 export const preparedKind: Key = `X${keyU8(2)}`;
 export const decisionKind: Key = `X${keyU8(3)}`;
-export const arrivingKind: Key = `X${keyU8(4)}`;
+export const incomingKeyKind: Key = `X${keyU8(4)}`;
 export const planKey: Key = `X${keyU8(5)}`;
 export const pointsMapKey: Key = `X${keyU8(6)}`;
-export const leftBehindKey: Key = `X${keyU8(7)}`;
+export const leftoverPointsKey: Key = `X${keyU8(7)}`;
 export const bypassKey: Key = `X${keyU8(8)}`;
-export const aheadKey: Key = `X${keyU8(9)}`;
-export const arrivedKind: Key = `X${keyU8(10)}`;
+export const nextPlacementKey: Key = `X${keyU8(9)}`;
+export const receivedMapsKind: Key = `X${keyU8(10)}`;
 export const logEndKind: Key = `X${keyU8(12)}`;
-export const reachedKey: Key = `X${keyU8(13)}`;
+export const reachedVersionKey: Key = `X${keyU8(13)}`;
 
 export const noBytes = new Uint8Array(0);
 
-export interface Identity {
+export interface ShardIdentity {
   /** The id of the database; see database-id.ts. */
   readonly database: string;
   readonly shard: number;
 }
 
-export function readIdentity(view: ReadView): Identity | undefined {
+export function readShardIdentity(view: ReadView): ShardIdentity | undefined {
   const row = view.get(identityKey);
-  return row && readJson<Identity>(row);
+  return row && readJson<ShardIdentity>(row);
 }
 
-export function mapIn(row: Uint8Array | undefined): SlotMap {
+export function decodeSlotMap(row: Uint8Array | undefined): SlotMap {
   return new SlotMap(row && readJson<StoredSlotMap>(row));
 }
 
-export function placementIn(row: Uint8Array | undefined): Placement {
-  return new Placement(row && readJson<StoredPlacement>(row));
+export function decodePlacement(row: Uint8Array | undefined): ShardPlacement {
+  return new ShardPlacement(row && readJson<StoredPlacement>(row));
 }
 
 /** Returns true if all keys, ordered maps and points have finished moving to this map version. */
-export function hasReached(view: ReadView, version: number): boolean {
-  const row = view.get(reachedKey);
+export function hasReachedMapVersion(view: ReadView, version: number): boolean {
+  const row = view.get(reachedVersionKey);
   return (row === undefined ? 0 : readJson<number>(row)) === version;
 }
 
 /** Returns the rows that have the prefix, with the prefix stripped from their keys. */
-export function rowsOf(view: ReadView, prefix: Key, limit = Infinity): Row[] {
+export function rowsWithPrefix(view: ReadView, prefix: Key, limit = Infinity): Row[] {
   return Array.from(view.range(prefix, keyAfterPrefix(prefix), { limit }), ([key, value]): Row => {
     return [key.slice(prefix.length), value];
   });
@@ -80,15 +80,15 @@ export function rowsOf(view: ReadView, prefix: Key, limit = Infinity): Row[] {
 /**
  * Returns the number of shards that may hold keys, maps or points. `view` must be the meta shard's.
  */
-export function storedShards(view: ReadView): number {
-  const keys = [mapKey, aheadKey, pointsMapKey, leftBehindKey];
-  return Math.max(...keys.map((key) => placementIn(view.get(key)).shards.length));
+export function storedShardCount(view: ReadView): number {
+  const keys = [slotMapKey, nextPlacementKey, pointsMapKey, leftoverPointsKey];
+  return Math.max(...keys.map((key) => decodePlacement(view.get(key)).shards.length));
 }
 
 /** Throws INVALID_ARGUMENT if the view is only one shard of a sharded database. */
-export function checkWhole(view: ReadView, path: string): void {
-  const identity = readIdentity(view);
-  const count = storedShards(view);
+export function checkUnsharded(view: ReadView, path: string): void {
+  const identity = readShardIdentity(view);
+  const count = storedShardCount(view);
   if (identity === undefined && count === 1) return;
   const text =
     identity === undefined

@@ -6,15 +6,15 @@ import { bucketApi } from "../documents/library/bucket.ts";
 import type { DocumentSource } from "../documents/library/document-source.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
-import { checkedBy } from "../operations/check-calls.ts";
+import { withArgumentChecks } from "../operations/check-calls.ts";
 import { checkedRemoteBucket } from "../operations/document-operations.ts";
-import { remoteEventScopeRows } from "../operations/event-operations.ts";
+import { remoteEventScopeSignatures } from "../operations/event-operations.ts";
 import { checkedSeriesWrites } from "../operations/series-operations.ts";
 import type { WriteLines } from "../series/results/write-service.ts";
 import { requestOf } from "../series/statements/series-api.ts";
 import type { CoreTransaction, RemoteTransactionEvents } from "./async-transaction-api.ts";
 import type { AwaitedCalls } from "./awaited-calls.ts";
-import type { Lane, TransactOptions } from "./run-transaction.ts";
+import type { ConnectionProvider, TransactOptions } from "./run-transaction.ts";
 import { runTransaction } from "./run-transaction.ts";
 import {
   checkBucketName,
@@ -28,7 +28,10 @@ import type { ItemLimit } from "../operations/item-limit.ts";
 /** The maximum number of concurrent transactions per database object. Additional ones wait. */
 const TRANSACTIONS_MAX = 64;
 
-const checkedEventChanges = checkedBy<RemoteTransactionEvents>("tx.events", remoteEventScopeRows);
+const checkedEventChanges = withArgumentChecks<RemoteTransactionEvents>(
+  "tx.events",
+  remoteEventScopeSignatures,
+);
 
 /** The unchecked operations of a transaction. An omitted namespace means the default namespace. */
 export interface TransactionData extends ItemLimit {
@@ -46,15 +49,15 @@ export type AsyncTransact = <T>(
 ) => Promise<T>;
 
 /** Wraps a transaction, so that the caller can observe its start and end. */
-export type Track = <T>(transact: () => Promise<T>) => Promise<T>;
+export type TransactionTracker = <T>(transact: () => Promise<T>) => Promise<T>;
 
 /**
  * Builds an async transact(). `openLane` is called once per transaction and serves all its
  * attempts.
  */
 export function asyncTransact(
-  openLane: () => Lane<CoreTransaction> & { close(): void },
-  track: Track = (transact) => transact(),
+  openLane: () => ConnectionProvider<CoreTransaction> & { close(): void },
+  track: TransactionTracker = (transact) => transact(),
 ): AsyncTransact {
   const slots = new TransactionSlots(TRANSACTIONS_MAX);
   const transact: AsyncTransact = async (operation, options = {}) => {
@@ -110,6 +113,6 @@ export function checkedTransaction(data: TransactionData, calls: AwaitedCalls): 
   };
 }
 
-export function transactionEnded(operation: string): CronosError {
+export function transactionEndedError(operation: string): CronosError {
   return new CronosError("CLOSED", `Call and await ${operation} inside the transaction function`);
 }

@@ -5,7 +5,7 @@
  * Protocols do not use this wrapper, because they check types when they decode a request.
  */
 import { bucketName, checkedBucket } from "../operations/document-operations.ts";
-import { checkedBy, gives, takes } from "../operations/check-calls.ts";
+import { withArgumentChecks, returnsChecked, takesArguments } from "../operations/check-calls.ts";
 import type { CoreTransaction } from "./async-transaction-api.ts";
 import type { AsyncTransact } from "./async-transaction.ts";
 import { closeTimeoutMs } from "./close-options.ts";
@@ -19,14 +19,14 @@ import {
 import { checkedEvents, libraryEventOperations } from "../operations/event-operations.ts";
 import { checkedSeries } from "../operations/series-operations.ts";
 import { namespaceName, optional, text } from "../common/shape.ts";
-import { checkedScope } from "./checked-scope.ts";
+import { checkedTransactionScope } from "./checked-scope.ts";
 import type { CoreDatabase, CoreNamespace, CoreScope } from "./database-api.ts";
-import type { TransactForms } from "./either-transact.ts";
+import type { TransactVariants } from "./either-transact.ts";
 import type { ItemLimit } from "../operations/item-limit.ts";
 
-const bucket = gives(takes({ name: bucketName }), checkedBucket);
+const bucket = returnsChecked(takesArguments({ name: bucketName }), checkedBucket);
 
-const checkedNamespace = checkedBy<CoreNamespace>("namespace()", {
+const checkedNamespace = withArgumentChecks<CoreNamespace>("namespace()", {
   name: "data",
   events: libraryEventOperations,
   keys: keyOperations,
@@ -35,32 +35,35 @@ const checkedNamespace = checkedBy<CoreNamespace>("namespace()", {
 });
 
 /** All members except transact(), which is implemented differently over the network. */
-export type Members = Omit<CoreDatabase, "transact">;
+export type DatabaseMembers = Omit<CoreDatabase, "transact">;
 
-type Functions = Pick<Members, "namespace" | "bucket" | "zmap" | "series">;
+type Functions = Pick<DatabaseMembers, "namespace" | "bucket" | "zmap" | "series">;
 
-const checkedFunctions = checkedBy<Functions>("db", {
-  namespace: gives(takes({ name: namespaceName }), checkedNamespace),
+const checkedFunctions = withArgumentChecks<Functions>("db", {
+  namespace: returnsChecked(takesArguments({ name: namespaceName }), checkedNamespace),
   bucket,
-  zmap: gives(takes({ namespace: optional(namespaceName) }), checkedZMap),
-  series: gives(takes({ database: text }), checkedSeries),
+  zmap: returnsChecked(takesArguments({ namespace: optional(namespaceName) }), checkedZMap),
+  series: returnsChecked(takesArguments({ database: text }), checkedSeries),
 });
 
 export interface EmbeddedDatabase extends CoreDatabase, ItemLimit {
   readonly transactAsync: AsyncTransact;
 }
 
-export function checkedTransact(db: EmbeddedDatabase): TransactForms<CoreScope, CoreTransaction> {
+export function checkedTransact(
+  db: EmbeddedDatabase,
+): TransactVariants<CoreScope, CoreTransaction> {
   return {
-    sync: (operation) => db.transact((tx) => operation(checkedScope(tx, db.commandItemsMax))),
+    sync: (operation) =>
+      db.transact((tx) => operation(checkedTransactionScope(tx, db.commandItemsMax))),
     async: db.transactAsync,
   };
 }
 
-export function checkedMembers(db: Members & ItemLimit): Members {
-  const eventsOf = remembered(checkedEvents);
-  const keysOf = remembered((keys: Members["keys"]) => checkedKeys(keys, db.commandItemsMax));
-  const namespacesOf = remembered(checkedNamespaces);
+export function checkedMembers(db: DatabaseMembers & ItemLimit): DatabaseMembers {
+  const eventsOf = memoized(checkedEvents);
+  const keysOf = memoized((keys: DatabaseMembers["keys"]) => checkedKeys(keys, db.commandItemsMax));
+  const namespacesOf = memoized(checkedNamespaces);
   const { namespace, bucket: bucketOf, zmap, series } = checkedFunctions(db, db.commandItemsMax);
   const close = async (options?: unknown): Promise<void> => {
     return db.close({ timeoutMs: closeTimeoutMs(options) });
@@ -90,7 +93,7 @@ export function checkedMembers(db: Members & ItemLimit): Members {
  * Memoizes `check` for its latest argument. The result has its functions as own properties, so that
  * test doubles can replace them.
  */
-function remembered<Api extends object>(check: (api: Api) => Api): (api: Api) => Api {
+function memoized<Api extends object>(check: (api: Api) => Api): (api: Api) => Api {
   let last: { readonly api: Api; readonly checked: Api } | undefined;
   return (api) => {
     if (last?.api !== api) last = { api, checked: withFields(check(api)) };

@@ -4,28 +4,37 @@ import type { EventsScope } from "../events/events-scope-api.ts";
 import type { KeysScope } from "../keys/keys-api.ts";
 import type { ZMapScope } from "../keys/zmap-api.ts";
 import { bucketName, checkedBucketScope } from "../operations/document-operations.ts";
-import { checkedBy, gives, takes } from "../operations/check-calls.ts";
+import { withArgumentChecks, returnsChecked, takesArguments } from "../operations/check-calls.ts";
 import { keyOperations, mapScopeOperations } from "../operations/key-operations.ts";
-import { eventScopeRows } from "../operations/event-operations.ts";
+import { eventScopeSignatures } from "../operations/event-operations.ts";
 import { checkedSeriesScope } from "../operations/series-operations.ts";
 import { namespaceName, optional, text } from "../common/shape.ts";
 
-const inNamespace = takes({ namespace: namespaceName });
-const inSomeNamespace = takes({ namespace: optional(namespaceName) });
+const inNamespace = takesArguments({ namespace: namespaceName });
+const inSomeNamespace = takesArguments({ namespace: optional(namespaceName) });
 
-export const checkedScope = checkedBy<CoreScope>(
+export const checkedTransactionScope = withArgumentChecks<CoreScope>(
   "tx",
   {
     now: "data",
-    events: eventScopeRows,
-    eventsIn: gives(inNamespace, checkedBy<EventsScope>("tx.eventsIn()", eventScopeRows, "values")),
-    keys: gives(inSomeNamespace, checkedBy<KeysScope>("tx.keys()", keyOperations, "values")),
-    zmap: gives(inSomeNamespace, checkedBy<ZMapScope>("tx.zmap()", mapScopeOperations, "values")),
-    bucket: gives(
-      takes({ name: bucketName, namespace: optional(namespaceName) }),
+    events: eventScopeSignatures,
+    eventsIn: returnsChecked(
+      inNamespace,
+      withArgumentChecks<EventsScope>("tx.eventsIn()", eventScopeSignatures, "values"),
+    ),
+    keys: returnsChecked(
+      inSomeNamespace,
+      withArgumentChecks<KeysScope>("tx.keys()", keyOperations, "values"),
+    ),
+    zmap: returnsChecked(
+      inSomeNamespace,
+      withArgumentChecks<ZMapScope>("tx.zmap()", mapScopeOperations, "values"),
+    ),
+    bucket: returnsChecked(
+      takesArguments({ name: bucketName, namespace: optional(namespaceName) }),
       checkedBucketScope,
     ),
-    series: gives(takes({ database: text }), checkedSeriesScope),
+    series: returnsChecked(takesArguments({ database: text }), checkedSeriesScope),
   },
   "values",
 );

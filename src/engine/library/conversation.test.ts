@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 
-test("Conversation works in its transaction until commit()", async () => {
+test("LibrarySession works in its transaction until commit()", async () => {
   const { engine } = await memoryEngine();
   await engine.namespaces.create("shop");
   const conversation = engine.converse();
@@ -20,7 +20,7 @@ test("Conversation works in its transaction until commit()", async () => {
   await engine.close();
 });
 
-test("Conversation names a key that others have changed, and its namespace", async () => {
+test("LibrarySession names a key that others have changed, and its namespace", async () => {
   const { engine } = await memoryEngine();
   await engine.namespaces.create("shop");
   const conversation = engine.converse();
@@ -31,7 +31,7 @@ test("Conversation names a key that others have changed, and its namespace", asy
   await engine.close();
 });
 
-test("Conversation discards its writes on rollback(), begin() and close()", async () => {
+test("LibrarySession discards its writes on rollback(), begin() and close()", async () => {
   const { engine } = await memoryEngine();
   const conversation = engine.converse();
   for (const forget of ["rollback", "begin", "close"] as const) {

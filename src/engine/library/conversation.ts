@@ -18,24 +18,24 @@ import type { AnyEventInput } from "../events/events-api.ts";
 import type { DocumentSource } from "../documents/library/document-source.ts";
 import { DocumentsInUse } from "../documents/library/documents-in-use.ts";
 import { LocalDocuments } from "../documents/library/local-documents.ts";
-import { callWrites } from "../operations/document-operations.ts";
+import { isWritingCall } from "../operations/document-operations.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
 import { deferredEvents } from "./deferred-events.ts";
-import { applyChange } from "./event-change.ts";
+import { applyEventChange } from "./event-change.ts";
 import type { EventChange } from "./event-change.ts";
-import { writeAtCommit } from "./deferred-series.ts";
+import { writeSeriesAtCommit } from "./deferred-series.ts";
 import type { SeriesWriteService, WriteLines } from "../series/results/write-service.ts";
 import { namespaceKeys } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
-import type { Session, Transactions } from "../sessions/session.ts";
+import type { Session, TransactionControl } from "../sessions/session.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { namespaceZMap } from "./namespace-zmap.ts";
 import type { NamespaceZMapOptions } from "./namespace-zmap.ts";
 
 /** A session whose keys and ordered maps are on several shards. */
-export interface SpreadSession {
-  readonly transactions: Transactions;
+export interface CrossShardSession {
+  readonly transactions: TransactionControl;
   keysOf(namespace: string): KeysApi;
   zmapOf(namespace: string): ZMapApi;
   /** Must be called before the transaction uses local data other than keys and ordered maps. */
@@ -45,9 +45,9 @@ export interface SpreadSession {
   close(): void;
 }
 
-export interface ConversationParts {
+export interface LibrarySessionParts {
   readonly session: Session;
-  readonly spread?: SpreadSession | undefined;
+  readonly spread?: CrossShardSession | undefined;
   readonly keys: Omit<NamespaceKeysOptions, "shard">;
   readonly zmap: NamespaceZMapOptions;
   readonly documents: Documents;
@@ -58,11 +58,11 @@ export interface ConversationParts {
   readonly checkEvent: (event: AnyEventInput) => void;
 }
 
-export class Conversation {
-  readonly #parts: ConversationParts;
-  readonly #transactions: Transactions;
+export class LibrarySession {
+  readonly #parts: LibrarySessionParts;
+  readonly #transactions: TransactionControl;
 
-  constructor(parts: ConversationParts) {
+  constructor(parts: LibrarySessionParts) {
     this.#parts = parts;
     this.#transactions = parts.spread?.transactions ?? parts.session;
   }
@@ -139,7 +139,7 @@ export class Conversation {
     const { context } = this.#sessionIn(name);
     const { documents } = this.#parts;
     const use = new DocumentsInUse();
-    return new LocalDocuments({ documents, context, use, writes: callWrites });
+    return new LocalDocuments({ documents, context, use, writes: isWritingCall });
   }
 
   /** Returns a namespace's event operations. Each call must resolve before the commit. */
@@ -151,7 +151,7 @@ export class Conversation {
         const session = this.#sessionIn(name);
         const { id } = session.namespace;
         session.writeAtCommit((tx) => {
-          if (spread?.changeEvents === undefined) applyChange(eventsIn(tx, id), change);
+          if (spread?.changeEvents === undefined) applyEventChange(eventsIn(tx, id), change);
         }, heldBytes);
         spread?.changeEvents?.(id, change);
       },
@@ -163,7 +163,7 @@ export class Conversation {
     const { session, spread, series } = this.#parts;
     this.#checkBegun();
     spread?.useOwn();
-    writeAtCommit(session, series, request);
+    writeSeriesAtCommit(session, series, request);
   }
 
   #checkBegun(): void {

@@ -4,7 +4,7 @@ import { invalidArgument } from "../../base/invalid-argument.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { checkDelay } from "../events/check-delay.ts";
-import { showOthers } from "../common/show-others.ts";
+import { forwardMissingMembers } from "../common/show-others.ts";
 import type { AdvanceOptions, Database, DatabaseClock, MovableClock } from "./database-api.ts";
 
 /** How long advance() waits by default for a running handler, in real time. */
@@ -53,14 +53,16 @@ function checkAfter(ms: number, fire: () => void): void {
 }
 
 /** Replaces a simulated `database.clock` with its public wrapper, which validates arguments. */
-export function withUsersClock<Db extends Pick<Database, "clock">>(database: Db): Db {
+export function withPublicClock<Db extends Pick<Database, "clock">>(database: Db): Db {
   const { clock } = database;
   if (!(clock instanceof SimulatedClock)) return database;
-  return Object.assign(database, { clock: showOthers(clock, new AdvancedClock(clock)) });
+  return Object.assign(database, {
+    clock: forwardMissingMembers(clock, new PublicSimulatedClock(clock)),
+  });
 }
 
 /** The public wrapper of a simulated clock, which moves only on request. */
-class AdvancedClock implements MovableClock {
+class PublicSimulatedClock implements MovableClock {
   readonly #clock: SimulatedClock;
 
   constructor(clock: SimulatedClock) {

@@ -5,7 +5,7 @@
 import { isBytes } from "../../base/any-realm.ts";
 import { textOfNumber } from "../../base/number-text.ts";
 import type { Outcome } from "../../models/events/deliveries/settler.ts";
-import { checkCount } from "../events/batch-parts.ts";
+import { checkBatchEventCount } from "../events/batch-parts.ts";
 import type { AnyEventInput, EventSelector } from "../events/events-api.ts";
 import type { DeliveryRef } from "../events/events-scope-api.ts";
 import { ackOutcome, nackOutcome } from "../events/nack-options.ts";
@@ -15,14 +15,14 @@ import type { EventChange } from "./event-change.ts";
 /** The approximate storage overhead of an event, excluding its payload. */
 const EVENT_ROWS_BYTES = 512;
 
-export interface DeferredParts {
+export interface DeferredEventsParts {
   /** Throws INVALID_ARGUMENT unless the event can be published. */
   checkEvent(event: AnyEventInput): void;
   /** Queues a change for commit. `heldBytes` estimates how much it will write. */
   atCommit(change: EventChange, heldBytes: number): void;
 }
 
-export function deferredEvents(parts: DeferredParts): RemoteTransactionEvents {
+export function deferredEvents(parts: DeferredEventsParts): RemoteTransactionEvents {
   const defer = async (change: EventChange, bytes = 0): Promise<void> => {
     parts.atCommit(change, EVENT_ROWS_BYTES + bytes);
   };
@@ -41,7 +41,7 @@ export function deferredEvents(parts: DeferredParts): RemoteTransactionEvents {
       await defer({ kind: "publish", event, options }, payloadBytes(event));
     },
     startBatch: async (given) => {
-      checkCount(given.children.length);
+      checkBatchEventCount(given.children.length);
       const join = checkedCopy(given.join);
       const children = given.children.map(checkedCopy);
       const batch = { ...given, join, children };

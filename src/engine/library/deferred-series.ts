@@ -6,7 +6,7 @@ import { refuseDropped } from "../series/statements/series-api.ts";
 /** The approximate memory overhead of a queued write, excluding its lines. */
 const WRITE_BYTES = 256;
 
-export function writeAtCommit(
+export function writeSeriesAtCommit(
   session: Session,
   series: SeriesWriteService,
   request: WriteLines,

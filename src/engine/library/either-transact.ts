@@ -3,10 +3,10 @@ import { CronosError } from "../../base/errors.ts";
 import type { RemoteTransaction } from "./async-transaction-api.ts";
 import type { Database, TransactionScope } from "./database-api.ts";
 import type { TransactOptions } from "./run-transaction.ts";
-import { checkTransact } from "./transact-arguments.ts";
+import { checkTransactArguments } from "./transact-arguments.ts";
 import { isThenable } from "./transact.ts";
 
-export interface TransactForms<Scope = TransactionScope, Tx = RemoteTransaction> {
+export interface TransactVariants<Scope = TransactionScope, Tx = RemoteTransaction> {
   /** Runs a synchronous transaction. A remote database does not provide it. */
   readonly sync?: (<T>(operation: (tx: Scope) => T) => Promise<T>) | undefined;
   readonly async: <T>(operation: (tx: Tx) => Promise<T>, options?: TransactOptions) => Promise<T>;
@@ -14,12 +14,12 @@ export interface TransactForms<Scope = TransactionScope, Tx = RemoteTransaction>
 
 type AnyOperation = (tx: TransactionScope | RemoteTransaction) => unknown;
 
-export function eitherTransact(forms: TransactForms): Database["transact"] {
+export function syncOrAsyncTransact(forms: TransactVariants): Database["transact"] {
   // This is deliberately not async: a nested call must throw rather than return an unawaited
   // promise.
   const transact = (operation: AnyOperation, options?: TransactOptions): Promise<unknown> => {
     try {
-      checkTransact(operation, options);
+      checkTransactArguments(operation, options);
     } catch (error) {
       return Promise.reject(error);
     }

@@ -12,7 +12,7 @@ export type EventChange =
   | { readonly kind: "reschedule"; readonly selector: EventSelector; readonly at: number }
   | { readonly kind: "settle"; readonly deliveryId: string; readonly outcome: Outcome };
 
-export function applyChange(events: EventsScope, change: EventChange): unknown {
+export function applyEventChange(events: EventsScope, change: EventChange): unknown {
   switch (change.kind) {
     case "publish":
       return events.publish(change.event, change.options);
@@ -23,11 +23,11 @@ export function applyChange(events: EventsScope, change: EventChange): unknown {
     case "reschedule":
       return events.reschedule(change.selector, change.at);
     case "settle":
-      return settleIn(events, change.deliveryId, change.outcome);
+      return settleDeliveryIn(events, change.deliveryId, change.outcome);
   }
 }
 
-export function settleIn(events: EventsScope, id: string, outcome: Outcome): void {
+export function settleDeliveryIn(events: EventsScope, id: string, outcome: Outcome): void {
   if (outcome.ok) return events.ack(id, outcome);
   const { error, delayMs, stack, isFinal: final, isPostponed = false } = outcome;
   if (isPostponed) return events.postpone(id, delayMs ?? 0);

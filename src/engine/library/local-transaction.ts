@@ -10,27 +10,31 @@ import type { DocumentSource } from "../documents/library/document-source.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { keyOperations, mapOperations } from "../operations/key-operations.ts";
-import { implement, invoker } from "../operations/operation.ts";
-import type { Run } from "../operations/operation.ts";
+import { implementOperations, methodInvoker } from "../operations/operation.ts";
+import type { OperationRunner } from "../operations/operation.ts";
 import type { CoreTransaction, RemoteTransactionEvents } from "./async-transaction-api.ts";
-import type { AsyncTransact, Track, TransactionData } from "./async-transaction.ts";
-import { asyncTransact, checkedTransaction, transactionEnded } from "./async-transaction.ts";
+import type { AsyncTransact, TransactionTracker, TransactionData } from "./async-transaction.ts";
+import { asyncTransact, checkedTransaction, transactionEndedError } from "./async-transaction.ts";
 import { AwaitedCalls } from "./awaited-calls.ts";
-import type { Conversation } from "./conversation.ts";
-import type { Loan, TransactionConnection } from "./run-transaction.ts";
+import type { LibrarySession } from "./conversation.ts";
+import type { TransactionAttempt, TransactionConnection } from "./run-transaction.ts";
 import type { ItemLimit } from "../operations/item-limit.ts";
 
 interface Target {
-  readonly conversation: Conversation;
+  readonly conversation: LibrarySession;
   readonly namespace: string;
   readonly enqueue: <T>(name: string, call: () => T | Promise<T>) => Promise<T>;
 }
 
 export interface LocalDatabase extends ItemLimit {
-  converse(): Conversation;
+  converse(): LibrarySession;
 }
 
-export function localTransact(db: LocalDatabase, clock: Clock, track: Track): AsyncTransact {
+export function localTransact(
+  db: LocalDatabase,
+  clock: Clock,
+  track: TransactionTracker,
+): AsyncTransact {
   const openLane = () => {
     const conversation = db.converse();
     const connection = new LocalConnection(conversation, clock, db);
@@ -41,22 +45,22 @@ export function localTransact(db: LocalDatabase, clock: Clock, track: Track): As
 
 class LocalConnection implements TransactionConnection<CoreTransaction> {
   readonly isLost = false;
-  readonly #conversation: Conversation;
+  readonly #conversation: LibrarySession;
   readonly #clock: Clock;
   readonly #limit: ItemLimit;
   #lastCall: Promise<unknown> = Promise.resolve();
 
-  constructor(conversation: Conversation, clock: Clock, limit: ItemLimit) {
+  constructor(conversation: LibrarySession, clock: Clock, limit: ItemLimit) {
     this.#conversation = conversation;
     this.#clock = clock;
     this.#limit = limit;
   }
 
-  lend(): Loan<CoreTransaction> {
+  lend(): TransactionAttempt<CoreTransaction> {
     const calls = new AwaitedCalls();
     let isOver = false;
     const enqueue: Target["enqueue"] = (name, call) => {
-      return isOver ? Promise.reject(transactionEnded(name)) : this.#enqueue(call);
+      return isOver ? Promise.reject(transactionEndedError(name)) : this.#enqueue(call);
     };
     const target = (namespace: string = globalNamespace.name): Target => {
       return { conversation: this.#conversation, namespace, enqueue };
@@ -100,8 +104,8 @@ class LocalConnection implements TransactionConnection<CoreTransaction> {
   }
 }
 
-function queued(model: "keys" | "zmap", name: string): Run<Target> {
-  const call = invoker(`${model}.${name}`);
+function queued(model: "keys" | "zmap", name: string): OperationRunner<Target> {
+  const call = methodInvoker(`${model}.${name}`);
   return (target, args) => {
     const run = (): unknown => call(target.conversation.namespace(target.namespace), args);
     if (name !== "scan") return target.enqueue(`${model}.${name}`, run);
@@ -109,8 +113,12 @@ function queued(model: "keys" | "zmap", name: string): Run<Target> {
   };
 }
 
-const queuedKeys = implement<KeysApi, Target>(keyOperations, (name) => queued("keys", name));
-const queuedMap = implement<ZMapApi, Target>(mapOperations, (name) => queued("zmap", name));
+const queuedKeys = implementOperations<KeysApi, Target>(keyOperations, (name) =>
+  queued("keys", name),
+);
+const queuedMap = implementOperations<ZMapApi, Target>(mapOperations, (name) =>
+  queued("zmap", name),
+);
 
 function queuedDocuments(target: Target): DocumentSource {
   const source = (): DocumentSource => target.conversation.documentsIn(target.namespace);

@@ -10,40 +10,40 @@ import { nextTurn } from "../../ports/machine-time.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { endOf, withWaiting } from "../keys/key-waits.ts";
+import { abortableWait, withWaiting } from "../keys/key-waits.ts";
 import type { KeyWaits, WaitingTarget } from "../keys/key-waits.ts";
 import type { KeyScanOptions, KeysApi } from "../keys/keys-api.ts";
 import { keysScope, scanPage, scanStart } from "../keys/keys-scope.ts";
 import type { ScanPage } from "../keys/keys-scope.ts";
-import type { KeysShared } from "../keys/keys-shared.ts";
+import type { SharedKeyState } from "../keys/keys-shared.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import { keyOperations } from "../operations/key-operations.ts";
-import { implement, invoker } from "../operations/operation.ts";
+import { implementOperations, methodInvoker } from "../operations/operation.ts";
 
 export interface NamespaceKeysOptions {
   readonly shard: Pick<Shard, "execute">;
   readonly clock: Clock;
-  readonly keys: KeysShared;
+  readonly keys: SharedKeyState;
   readonly namespaces: NamespacesService;
 }
 
 type Target = NamespaceKeysOptions & WaitingTarget;
 
-export const namespaceKeys = implement<KeysApi, Target>(keyOperations, (name) => {
+export const namespaceKeys = implementOperations<KeysApi, Target>(keyOperations, (name) => {
   if (name === "scan") return (target, [options = {}]) => scan(target, options as KeyScanOptions);
-  const call = invoker(name);
+  const call = methodInvoker(name);
   return withWaiting(name, (target: Target, args) => {
     return execute(target, (tx, keys) => call(keysScope(tx, keys), args));
   });
 });
 
 /** Implements blocking on keys for a database with a single shard. */
-export function localWaits(shard: Shard, parts: Omit<NamespaceKeysOptions, "shard">): KeyWaits {
+export function localKeyWaits(shard: Shard, parts: Omit<NamespaceKeysOptions, "shard">): KeyWaits {
   const until: KeyWaits["until"] = async ({ namespace, key, type, timeoutMs, signal }) => {
     const context = (): KeyContext => keyContext(shard.tip, parts, namespace);
     if (findHeader(shard.tip, context(), key) !== undefined) return;
     const awaited = { space: () => context().space, keys: [key], type, timeoutMs };
-    await endOf(parts.keys.waiters.wait({ ...awaited, attempt: () => true }), signal);
+    await abortableWait(parts.keys.waiters.wait({ ...awaited, attempt: () => true }), signal);
   };
   return { clock: parts.clock, until };
 }

@@ -9,7 +9,7 @@ import type { ZMapApi } from "../keys/zmap-api.ts";
 import { keyOf, zmapScope } from "../keys/zmap-scope.ts";
 import type { ZMapWatches } from "../keys/zmap-watches.ts";
 import { mapOperations } from "../operations/key-operations.ts";
-import { implement, invoker } from "../operations/operation.ts";
+import { implementOperations, methodInvoker } from "../operations/operation.ts";
 
 export interface NamespaceZMapOptions {
   readonly shard: Pick<Shard, "execute" | "tip" | "tipDurable">;
@@ -23,9 +23,9 @@ interface Target extends NamespaceZMapOptions {
   readonly namespace: string;
 }
 
-export const namespaceZMap = implement<ZMapApi, Target>(mapOperations, (name) => {
+export const namespaceZMap = implementOperations<ZMapApi, Target>(mapOperations, (name) => {
   if (name === "watch") return (target, args) => watch(target, ...(args as WatchArguments));
-  const call = invoker(name);
+  const call = methodInvoker(name);
   return ({ shard, namespaces, namespace }, args) => {
     return shard.execute((tx) => {
       return call(zmapScope(tx, new ZSpace(namespaces.find(tx, namespace).id)), args);

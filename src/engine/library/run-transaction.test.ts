@@ -3,13 +3,16 @@ import { test } from "node:test";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { runTransaction } from "./run-transaction.ts";
-import type { Lane, TransactionConnection } from "./run-transaction.ts";
+import type { ConnectionProvider, TransactionConnection } from "./run-transaction.ts";
 
 /** The fate of one commit: "lost" drops the response, and "gone" drops the request. */
 type Fate = "done" | "conflict" | "lost" | "gone" | "refused";
 
 /** An in-memory server that counts the applied commits. */
-function serverWith(fates: Fate[]): { readonly lane: Lane<string[]>; readonly done: string[][] } {
+function serverWith(fates: Fate[]): {
+  readonly lane: ConnectionProvider<string[]>;
+  readonly done: string[][];
+} {
   const done: string[][] = [];
   const tokens = new Set<string>();
   const conflict = new CronosError("CONFLICT", "Another transaction has changed it");

@@ -61,7 +61,7 @@ export interface RedisTransactOptions extends TransactOptions {
 }
 
 /** The `tx` object for one attempt of a transaction, with the hooks that control its lifetime. */
-export interface Loan<Tx> {
+export interface TransactionAttempt<Tx> {
   readonly lent: Tx;
   /** Waits for calls that were not awaited, and throws if one of them failed. */
   allDone(): Promise<void>;
@@ -75,7 +75,7 @@ export interface Loan<Tx> {
 export interface TransactionConnection<Tx> {
   /** True once the connection has closed or stopped responding. */
   readonly isLost: boolean;
-  lend(): Loan<Tx>;
+  lend(): TransactionAttempt<Tx>;
   begin(isExclusive: boolean): Promise<void>;
   /**
    * Commits the open transaction. If none is open, queries the outcome for `token` instead. If the
@@ -87,7 +87,7 @@ export interface TransactionConnection<Tx> {
 }
 
 /** Supplies the connection for one transaction, and a new connection if that one is lost. */
-export interface Lane<Tx> {
+export interface ConnectionProvider<Tx> {
   /** Returns a live connection. Rejects if the server is unreachable. */
   connected(): Promise<TransactionConnection<Tx>>;
   /** The clock for backoff and timeouts. Defaults to the system clock. */
@@ -98,7 +98,7 @@ export interface Lane<Tx> {
 type Try<Result> = { readonly result: Result } | { readonly failure: unknown };
 
 export async function runTransaction<Tx, Result>(
-  lane: Lane<Tx>,
+  lane: ConnectionProvider<Tx>,
   run: (tx: Tx) => Promise<Result>,
   { tries = TRIES_DEFAULT, exclusive = false, retryMs = RETRY_MS_DEFAULT }: TransactOptions,
 ): Promise<Result> {
@@ -111,7 +111,7 @@ export async function runTransaction<Tx, Result>(
   for (let count = 1; ; count++) {
     const done = await tryOnce(await beginOn(lane, exclusive, retryMs), run);
     if ("result" in done) return done.result;
-    if (count === tries) throw afterTries(tries, done.failure);
+    if (count === tries) throw exhaustedTriesError(tries, done.failure);
     await pause(lane, count);
   }
 
@@ -128,7 +128,7 @@ export async function runTransaction<Tx, Result>(
       loan.end();
       // A client may reject calls before it reports that its connection is lost.
       const wasLost = !(await connection.rollback());
-      if (wasLost || isNotCommitted(error) || isNotLeadingReply(error)) return { failure: error };
+      if (wasLost || isNotCommitted(error) || isNotLeaderReply(error)) return { failure: error };
       throw error;
     }
     loan.end();
@@ -144,7 +144,7 @@ export async function runTransaction<Tx, Result>(
  * overloaded, since it may be restarting.
  */
 async function beginOn<Tx>(
-  lane: Lane<Tx>,
+  lane: ConnectionProvider<Tx>,
   isExclusive: boolean,
   retryMs: number,
 ): Promise<TransactionConnection<Tx>> {
@@ -171,7 +171,7 @@ async function beginOn<Tx>(
 /**
  * Builds the error for a transaction that ran out of tries, adding the likely causes of conflicts.
  */
-function afterTries(tries: number, failure: unknown): unknown {
+function exhaustedTriesError(tries: number, failure: unknown): unknown {
   if (tries === 1 || !isCronosError(failure, "CONFLICT")) return failure;
   const { message, details } = failure;
   return new CronosError(
@@ -186,7 +186,7 @@ function afterTries(tries: number, failure: unknown): unknown {
  * Commits the transaction. Resolves to undefined on success, or to the error if it can be retried.
  */
 async function commit<Tx>(
-  lane: Lane<Tx>,
+  lane: ConnectionProvider<Tx>,
   connection: TransactionConnection<Tx>,
   retryMs: number,
 ): Promise<unknown> {
@@ -202,7 +202,11 @@ async function commit<Tx>(
 }
 
 /** Polls for the outcome of a commit whose reply was lost. */
-async function outcomeOf<Tx>(token: string, lane: Lane<Tx>, retryMs: number): Promise<unknown> {
+async function outcomeOf<Tx>(
+  token: string,
+  lane: ConnectionProvider<Tx>,
+  retryMs: number,
+): Promise<unknown> {
   const { clock = realClock } = lane;
   const end = clock.monotonic() + Math.max(retryMs, QUERY_MS_MIN);
   let cause: unknown;
@@ -241,7 +245,7 @@ function isFinal(error: unknown): boolean {
  * Returns true for the RESP error of a server that is not the leader. Its open transactions cannot
  * commit.
  */
-export function isNotLeadingReply(error: unknown): boolean {
+export function isNotLeaderReply(error: unknown): boolean {
   return isError(error) && error.message.startsWith("TRYAGAIN ");
 }
 
@@ -250,7 +254,10 @@ function isOverloaded(error: unknown): boolean {
   return isError(error) && error.message.startsWith("BUSY ");
 }
 
-async function pause<Tx>({ clock = realClock }: Lane<Tx>, count: number): Promise<void> {
+async function pause<Tx>(
+  { clock = realClock }: ConnectionProvider<Tx>,
+  count: number,
+): Promise<void> {
   const alive = clock.keepAlive();
   await sleep(clock, random.next() * backoffMs(BACKOFF, count - 1));
   alive.cancel();

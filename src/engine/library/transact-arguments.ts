@@ -1,6 +1,6 @@
 /** Validates the arguments of transact() and of the operations in an async transaction. */
 import { bucketName } from "../operations/document-operations.ts";
-import { checkedBy } from "../operations/check-calls.ts";
+import { withArgumentChecks } from "../operations/check-calls.ts";
 import { keyOperations, mapOperations } from "../operations/key-operations.ts";
 import {
   checkShape,
@@ -27,13 +27,13 @@ const redisTransactOptions = optional(
   fields<RedisTransactOptions>({ ...transactRows, addresses: optional(listOf(text)) }),
 );
 
-export function checkTransact(operation: unknown, options: unknown): void {
+export function checkTransactArguments(operation: unknown, options: unknown): void {
   checkShape(func, operation, "transact() operation");
   checkShape(transactOptions, options, "transact() options");
 }
 
-/** Like checkTransact(), but also accepts the options for a Redis client. */
-export function checkRedisTransact(operation: unknown, options: unknown): void {
+/** Like checkTransactArguments(), but also accepts the options for a Redis client. */
+export function checkRedisTransactArguments(operation: unknown, options: unknown): void {
   checkShape(func, operation, "transact() operation");
   checkShape(redisTransactOptions, options, "transact() options");
 }
@@ -41,8 +41,8 @@ export function checkRedisTransact(operation: unknown, options: unknown): void {
 const { watch: _, ...scopeRows } = mapOperations;
 
 /** These wrappers validate the arguments of tx.keys() and tx.zmap() operations. */
-export const checkedRemoteKeys = checkedBy<KeysApi>("tx.keys()", keyOperations);
-export const checkedRemoteZMap = checkedBy<Omit<ZMapApi, "watch">>("tx.zmap()", scopeRows);
+export const checkedRemoteKeys = withArgumentChecks<KeysApi>("tx.keys()", keyOperations);
+export const checkedRemoteZMap = withArgumentChecks<Omit<ZMapApi, "watch">>("tx.zmap()", scopeRows);
 
 export function checkBucketName(name: unknown): void {
   checkShape(bucketName, name, "tx.bucket() name");

@@ -10,22 +10,22 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CoreScope } from "./database-api.ts";
-import { LentTransaction } from "../keys/lent-transaction.ts";
+import { RevocableTransaction } from "../keys/lent-transaction.ts";
 
-export interface TransactorOptions {
+export interface SyncTransactionRunnerOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   /** Builds the `tx` object that the function receives. */
   readonly scopeOf: (tx: Transaction) => CoreScope;
 }
 
-export class Transactor {
+export class SyncTransactionRunner {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #scopeOf: (tx: Transaction) => CoreScope;
   #isRunning = false;
 
-  constructor({ shard, clock, scopeOf }: TransactorOptions) {
+  constructor({ shard, clock, scopeOf }: SyncTransactionRunnerOptions) {
     this.#shard = shard;
     this.#clock = clock;
     this.#scopeOf = scopeOf;
@@ -43,7 +43,7 @@ export class Transactor {
       return await this.#shard.execute((tx) => {
         const result = this.#call(operation, tx);
         if (!isThenable(result)) return result;
-        rejection = this.#soonRejection(result);
+        rejection = this.#earlyRejection(result);
         throw new CronosError(
           "INVALID_ARGUMENT",
           "Transaction function must be synchronous: it returned a promise. " +
@@ -60,7 +60,7 @@ export class Transactor {
    * Captures the promise's rejection if it happens within the current microtasks. Later rejections
    * are discarded, as are errors from using the ended transaction.
    */
-  #soonRejection(promise: PromiseLike<unknown>): Promise<Rejection | undefined> {
+  #earlyRejection(promise: PromiseLike<unknown>): Promise<Rejection | undefined> {
     const rejection = Promise.resolve(promise).then(
       () => undefined,
       (reason: unknown) => (isCronosError(reason, "CLOSED") ? undefined : { reason }),
@@ -72,7 +72,7 @@ export class Transactor {
   }
 
   #call<T>(operation: (tx: CoreScope) => T, tx: Transaction): T {
-    const lent = new LentTransaction(tx);
+    const lent = new RevocableTransaction(tx);
     this.#isRunning = true;
     try {
       return operation(this.#scopeOf(lent));

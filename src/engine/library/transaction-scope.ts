@@ -13,14 +13,14 @@ import type { CoreScope } from "./database-api.ts";
 import { keyContext } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
 
-export interface ScopeParts {
+export interface TransactionScopeParts {
   readonly keys: NamespaceKeysOptions;
   readonly model: EventsModel;
   readonly buckets: BucketsLibrary;
   readonly series: SeriesWriteService;
 }
 
-export function transactionScope(tx: Transaction, parts: ScopeParts): CoreScope {
+export function transactionScope(tx: Transaction, parts: TransactionScopeParts): CoreScope {
   const { keys, model, buckets, series } = parts;
   const idOf = (namespace: string): number => keys.namespaces.find(tx, namespace).id;
   return {

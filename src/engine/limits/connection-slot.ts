@@ -1,9 +1,9 @@
 /** Counts a connection against the connection limits of its user, API key and namespace. */
-import type { Subject } from "./subject.ts";
+import type { LimitSubject } from "./subject.ts";
 
 export class ConnectionSlot {
   readonly #connection: unknown;
-  #subjects: readonly Subject[] = [];
+  #subjects: readonly LimitSubject[] = [];
 
   /**
    * Slots with the same `connection` count once, as gRPC calls do. By default each slot counts
@@ -14,7 +14,7 @@ export class ConnectionSlot {
   }
 
   /** Returns the first subject whose connection limit this slot would exceed. */
-  lacking(subjects: readonly Subject[]): Subject | undefined {
+  lacking(subjects: readonly LimitSubject[]): LimitSubject | undefined {
     return subjects.find(({ max, connections, connectionCount }) => {
       const isFull = connectionCount >= (max.connections ?? Infinity);
       return isFull && !connections.has(this.#connection);
@@ -22,7 +22,7 @@ export class ConnectionSlot {
   }
 
   /** Counts the connection against these subjects instead of the previous ones. */
-  move(subjects: readonly Subject[]): void {
+  move(subjects: readonly LimitSubject[]): void {
     const limited = subjects.filter(({ max }) => max.connections !== undefined);
     const old = this.#subjects;
     if (limited.length === old.length && limited.every((each, at) => each === old[at])) return;
@@ -36,7 +36,7 @@ export class ConnectionSlot {
     this.#subjects = [];
   }
 
-  #add({ connections }: Subject, slots: number): void {
+  #add({ connections }: LimitSubject, slots: number): void {
     const sum = (connections.get(this.#connection) ?? 0) + slots;
     if (sum === 0) connections.delete(this.#connection);
     else connections.set(this.#connection, sum);

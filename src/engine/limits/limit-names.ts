@@ -16,7 +16,7 @@ export const subjectKinds = {
   databases: "database",
 } as const;
 export type SubjectKind = keyof typeof subjectKinds;
-export const kindNames = Object.keys(subjectKinds) as SubjectKind[];
+export const subjectKindNames = Object.keys(subjectKinds) as SubjectKind[];
 
 /** Identifies a subject. The name of an API key has the form "database/key". */
 export interface SubjectName {
@@ -38,7 +38,7 @@ export const limitDefinitions = {
     kinds: ["users", "keys", "namespaces"],
     instead: "set it for the users and keys that use the database",
   },
-  bytesPerSecond: { unit: "bytes a second", kinds: kindNames, instead: "" },
+  bytesPerSecond: { unit: "bytes a second", kinds: subjectKindNames, instead: "" },
   eventsPerSecond: {
     unit: "events a second",
     kinds: ["users", "namespaces"],

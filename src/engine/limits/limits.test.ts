@@ -5,7 +5,7 @@ import { limitedEngine } from "../../../test/support/limited-engine.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { userPrincipal } from "../series/access/series-principal.ts";
 import type { SubjectName } from "./limit-names.ts";
-import { limitsFor } from "../operations/limits-for.ts";
+import { visibleLimits } from "../operations/limits-for.ts";
 import type { LimitedRequest } from "./limits.ts";
 import { ConnectionSlot } from "./connection-slot.ts";
 
@@ -112,7 +112,7 @@ test("set() refuses names that do not exist", async (t) => {
   assert.equal(limits.isOn, false);
 });
 
-test("limitsFor() shows a user the limits that apply to its requests", async (t) => {
+test("visibleLimits() shows a user the limits that apply to its requests", async (t) => {
   const { engine, limits, ann } = await setUp(t);
   await engine.series("d").query("CREATE DATABASE d; CREATE DATABASE e; GRANT READ ON d TO ann");
   const all = "users:ann users:default namespaces:other namespaces:team databases:d databases:e";
@@ -120,7 +120,7 @@ test("limitsFor() shows a user the limits that apply to its requests", async (t)
     await limits.set({ kind: kind as SubjectName["kind"], name }, { bytesPerSecond: 1 });
   }
   const seenBy = (account: typeof ann): string => {
-    const reports = limitsFor(userPrincipal(account), { limits, access: engine.seriesAccess });
+    const reports = visibleLimits(userPrincipal(account), { limits, access: engine.seriesAccess });
     return reports.map(({ kind, name }) => `${kind}:${name}`).join(" ");
   };
   assert.equal(seenBy(engine.users.default), all);

@@ -8,24 +8,24 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { namespaceExistsIn } from "../../models/namespaces/namespaces.ts";
-import { binary } from "../auth/binary.ts";
+import { toBinaryString } from "../auth/binary.ts";
 import type { ShownKey } from "../series/access/series-keys.ts";
 import type { Account, Users } from "../auth/users.ts";
-import { checkLimitValues, kindNames, limitsOfKind, subjectKinds } from "./limit-names.ts";
+import { checkLimitValues, subjectKindNames, limitsOfKind, subjectKinds } from "./limit-names.ts";
 import type { LimitName, LimitValues, SubjectKind, SubjectName } from "./limit-names.ts";
 import { Quotas } from "./quotas.ts";
 import type { QuotasParts } from "./quotas.ts";
-import type { Rate } from "./rate.ts";
+import type { RateBucket } from "./rate.ts";
 import type { ConnectionSlot } from "./connection-slot.ts";
-import type { Amounts, Subject } from "./subject.ts";
-import { Subjects } from "./subjects.ts";
+import type { RequestAmounts, LimitSubject } from "./subject.ts";
+import { LimitSubjects } from "./subjects.ts";
 
 export interface LimitsParts extends QuotasParts {
   readonly users: Pick<Users, "find">;
 }
 
 /** The sender of a request: a user, or the holder of an API key. */
-export interface Sender {
+export interface RequestSender {
   readonly account?: Account | undefined;
   readonly key?: ShownKey | undefined;
 }
@@ -33,14 +33,14 @@ export interface Sender {
 /**
  * A request's sender and the data that it accesses, which together decide the limits that apply.
  */
-export interface RequestPlace extends Sender {
+export interface RequestScope extends RequestSender {
   readonly namespaces?: readonly string[] | undefined;
   /** The target database of an authorized write of points. */
   readonly database?: string | undefined;
 }
 
-export interface LimitedRequest extends RequestPlace {
-  readonly amounts: Amounts;
+export interface LimitedRequest extends RequestScope {
+  readonly amounts: RequestAmounts;
   /** The slot of the request's connection, which is counted from this request on. */
   readonly slot?: ConnectionSlot | undefined;
   /**
@@ -59,7 +59,7 @@ export interface LimitReport extends SubjectName {
 }
 
 /** Statistics for one limit, aggregated over all subjects of a kind. */
-export interface LimitFigures {
+export interface LimitStatistics {
   readonly kind: SubjectKind;
   readonly limit: LimitName;
   readonly subjects: number;
@@ -78,17 +78,17 @@ export class Limits {
   /** True if at least one limit is set. */
   isOn: boolean;
   readonly #parts: LimitsParts;
-  readonly #subjects: Subjects;
+  readonly #subjects: LimitSubjects;
   readonly #quotas: Quotas;
   readonly #listeners = new Set<() => void>();
   /** How often each transaction has used each rate. */
-  readonly #batches = new WeakMap<object, Map<Rate, number>>();
+  readonly #batches = new WeakMap<object, Map<RateBucket, number>>();
   /** Refusal counts by subject kind and limit. They are kept when a subject is removed. */
   readonly #refusals = new Map<string, number>();
 
   constructor(parts: LimitsParts) {
     this.#parts = parts;
-    this.#subjects = new Subjects({
+    this.#subjects = new LimitSubjects({
       ...parts,
       onChange: () => this.#changed(),
       onRefused: (kind, limit, count) => {
@@ -114,17 +114,17 @@ export class Limits {
   }
 
   /** All subjects that have limits, in no particular order. */
-  get subjects(): readonly Subject[] {
-    return kindNames.flatMap((kind) => [...this.#subjects.of(kind).values()]);
+  get subjects(): readonly LimitSubject[] {
+    return subjectKindNames.flatMap((kind) => [...this.#subjects.of(kind).values()]);
   }
 
   /** Returns the number of pending events on this shard that count towards the subject's quota. */
-  pendingHere(subject: Subject): number {
+  pendingHere(subject: LimitSubject): number {
     return this.#quotas.pendingHere(subject);
   }
 
   /** Returns the bytes on this shard that count towards the subject's quota. */
-  storedHere(subject: Subject): number {
+  storedHere(subject: LimitSubject): number {
     return this.#quotas.storedHere(subject);
   }
 
@@ -147,7 +147,7 @@ export class Limits {
     slot?.move(subjects);
     const now = this.#parts.clock.monotonic();
     const uses = this.#usesOf(request.batch);
-    let longest: { subject: Subject; limit: LimitName; waitMs: number } | undefined;
+    let longest: { subject: LimitSubject; limit: LimitName; waitMs: number } | undefined;
     for (const subject of subjects) {
       for (const { amount, limit, rate } of subject.rates) {
         const isAsked = (uses?.get(rate) ?? 0) % BATCH_REQUESTS_MAX === 0;
@@ -163,7 +163,7 @@ export class Limits {
    * Charges additional usage to an admitted request. Returns how many ms the sender must wait
    * before sending more.
    */
-  charge(place: RequestPlace, amounts: Amounts): number {
+  charge(place: RequestScope, amounts: RequestAmounts): number {
     const now = this.#parts.clock.monotonic();
     const subjects = this.#subjectsOf(place);
     take(subjects, amounts, { now });
@@ -172,14 +172,14 @@ export class Limits {
   }
 
   /** Counts a connection that was opened before its limit was set, if the limit allows it. */
-  assignSlot(slot: ConnectionSlot, place: RequestPlace): void {
+  assignSlot(slot: ConnectionSlot, place: RequestScope): void {
     const subjects = this.#subjectsOf(place);
     if (slot.lacking(subjects) === undefined) slot.move(subjects);
   }
 
   /** Like admit(), for a write of points that has already been authorized. */
   admitPoints(
-    sender: Sender & Pick<LimitedRequest, "batch">,
+    sender: RequestSender & Pick<LimitedRequest, "batch">,
     database: string,
     lines: Uint8Array,
   ): void {
@@ -221,9 +221,9 @@ export class Limits {
   }
 
   /** Returns statistics for every valid combination of subject kind and limit. */
-  figures(): readonly LimitFigures[] {
+  figures(): readonly LimitStatistics[] {
     const reports = this.list();
-    return kindNames.flatMap((kind) => {
+    return subjectKindNames.flatMap((kind) => {
       return limitsOfKind(kind).map((limit) => {
         const own = reports.filter((each) => each.kind === kind && each.limit === limit);
         const usedRatioMax = own.reduce((most, { used, max }) => Math.max(most, used / max), 0);
@@ -244,10 +244,10 @@ export class Limits {
     for (const listener of this.#listeners) listener();
   }
 
-  #subjectsOf({ account, key, namespaces = [], database }: RequestPlace): readonly Subject[] {
+  #subjectsOf({ account, key, namespaces = [], database }: RequestScope): readonly LimitSubject[] {
     const subjects = this.#subjects;
-    const found: Subject[] = [];
-    const add = (subject: Subject | undefined): void => {
+    const found: LimitSubject[] = [];
+    const add = (subject: LimitSubject | undefined): void => {
       if (subject !== undefined && !found.includes(subject)) found.push(subject);
     };
     if (account !== undefined) add(subjects.of("users").get(account.name));
@@ -261,16 +261,16 @@ export class Limits {
     return found;
   }
 
-  #usesOf(batch: object | undefined): Map<Rate, number> | undefined {
+  #usesOf(batch: object | undefined): Map<RateBucket, number> | undefined {
     if (batch === undefined) return undefined;
-    const uses = this.#batches.get(batch) ?? new Map<Rate, number>();
+    const uses = this.#batches.get(batch) ?? new Map<RateBucket, number>();
     this.#batches.set(batch, uses);
     return uses;
   }
 
   #exists({ kind, name }: SubjectName): boolean {
     const { users, shard, series } = this.#parts;
-    if (kind === "users") return users.find(binary(name)) !== undefined;
+    if (kind === "users") return users.find(toBinaryString(name)) !== undefined;
     if (kind === "namespaces") return namespaceExistsIn(shard.tip, name);
     if (kind === "databases") return series.catalog.database(name) !== undefined;
     const [databaseName = "", ...keyName] = name.split("/");
@@ -279,7 +279,7 @@ export class Limits {
     return series.apiKeys.get(database.id, keyName.join("/")) !== undefined;
   }
 
-  #reportsOf(subject: Subject): LimitReport[] {
+  #reportsOf(subject: LimitSubject): LimitReport[] {
     const { kind, name } = subject;
     return limitsOfKind(kind).flatMap((limit) => {
       const max = subject.max[limit];
@@ -289,7 +289,7 @@ export class Limits {
     });
   }
 
-  #used(subject: Subject, limit: LimitName): number {
+  #used(subject: LimitSubject, limit: LimitName): number {
     if (limit === "connections") return subject.connectionCount;
     const { rate } = subject.rates.find((each) => each.limit === limit) ?? {};
     return rate?.used(this.#parts.clock.monotonic()) ?? this.#quotas.used(subject, limit);
@@ -297,9 +297,9 @@ export class Limits {
 }
 
 function take(
-  subjects: readonly Subject[],
-  amounts: Amounts,
-  { now, uses }: { readonly now: number; readonly uses?: Map<Rate, number> | undefined },
+  subjects: readonly LimitSubject[],
+  amounts: RequestAmounts,
+  { now, uses }: { readonly now: number; readonly uses?: Map<RateBucket, number> | undefined },
 ): void {
   for (const { rates } of subjects) {
     for (const { amount, rate } of rates) {
@@ -313,7 +313,7 @@ function take(
 
 function mayEnter(account: Account | undefined, namespace: string): boolean {
   if (account === undefined || account.access.isUnrestricted) return true;
-  return account.access.mayEnter(binary(namespace));
+  return account.access.mayEnter(toBinaryString(namespace));
 }
 
 /** Counts the non-empty lines. Each counts as a point, even if it is invalid. */

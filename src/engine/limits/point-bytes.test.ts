@@ -5,9 +5,9 @@ import { openTestShard } from "../../../test/support/test-shard.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { SeriesWriteService } from "../series/results/write-service.ts";
 import { openSeriesModels } from "../series/state/series-models.ts";
-import { PointBytes } from "./point-bytes.ts";
+import { PointStorageMeter } from "./point-bytes.ts";
 
-test("PointBytes counts points before and after they are sealed, in steps", async () => {
+test("PointStorageMeter counts points before and after they are sealed, in steps", async () => {
   const { shard } = await openTestShard();
   const clock = new RealClock();
   const models = openSeriesModels(shard, { clock, onError: assert.ifError });
@@ -16,7 +16,7 @@ test("PointBytes counts points before and after they are sealed, in steps", asyn
   const d = await create("d");
   const e = await create("e");
   const time = new HeldClock();
-  const points = new PointBytes({ shard, clock: time });
+  const points = new PointStorageMeter({ shard, clock: time });
   const measure = (): number => {
     let steps = 0;
     for (time.ms += 1_000; points.isDue; steps++) points.step();

@@ -10,18 +10,18 @@ import { readWindows } from "../../models/series/points/window-stats.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 
-const REST_MS = 1_000;
+const INTERVAL_MS = 1_000;
 /** A step ends at either limit, which corresponds to about a millisecond. */
 const STEP_ROWS = 1_000;
 const STEP_BYTES = 4 * 1024 * 1024;
 
-export interface PointBytesParts {
+export interface PointStorageMeterParts {
   readonly shard: Pick<Shard, "tip" | "written">;
   readonly clock: Pick<Clock, "monotonic">;
 }
 
-export class PointBytes {
-  readonly #parts: PointBytesParts;
+export class PointStorageMeter {
+  readonly #parts: PointStorageMeterParts;
   /** The measured bytes, keyed by retention policy id. */
   #bytes: ReadonlyMap<number, number> = new Map();
   #steps: Iterator<void> | undefined;
@@ -29,14 +29,14 @@ export class PointBytes {
   #written = -1;
   #endedAt = -Infinity;
 
-  constructor(parts: PointBytesParts) {
+  constructor(parts: PointStorageMeterParts) {
     this.#parts = parts;
   }
 
   get isDue(): boolean {
     const { shard, clock } = this.#parts;
     if (this.#steps !== undefined) return true;
-    return shard.written !== this.#written && clock.monotonic() - this.#endedAt >= REST_MS;
+    return shard.written !== this.#written && clock.monotonic() - this.#endedAt >= INTERVAL_MS;
   }
 
   of({ policies }: SeriesDatabase): number {

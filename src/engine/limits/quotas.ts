@@ -19,17 +19,17 @@ import type { Operation } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { RareWarnings } from "../common/rare-warnings.ts";
+import type { ThrottledWarnings } from "../common/rare-warnings.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
 import type { LimitName } from "./limit-names.ts";
-import { PointBytes } from "./point-bytes.ts";
-import { RowBytes } from "./row-bytes.ts";
-import { rowChanges } from "./row-changes.ts";
+import { PointStorageMeter } from "./point-bytes.ts";
+import { RowStorageMeter } from "./row-bytes.ts";
+import { storageChanges } from "./row-changes.ts";
 import { RowOwners } from "./row-owners.ts";
-import { SpreadPointBytes } from "./spread-point-bytes.ts";
-import type { Subject } from "./subject.ts";
-import type { Subjects } from "./subjects.ts";
+import { RemotePointStorageMeter } from "./spread-point-bytes.ts";
+import type { LimitSubject } from "./subject.ts";
+import type { LimitSubjects } from "./subjects.ts";
 import { TopicCounts } from "./topic-counts.ts";
 
 export interface QuotasParts {
@@ -39,15 +39,15 @@ export interface QuotasParts {
   readonly namespaces: NamespacesService;
   readonly series: SeriesModels;
   readonly seriesWrites: Pick<SeriesWriteService, "limitSeries">;
-  readonly warnings: RareWarnings;
+  readonly warnings: ThrottledWarnings;
 }
 
 /** The usage of a namespace that has quotas, including its descendants. */
 interface NamespaceUse {
-  readonly subject: Subject;
+  readonly subject: LimitSubject;
   readonly topics: TopicCounts;
   /** The size of the namespace's rows. It is measured only if there is a storage quota. */
-  readonly rows: RowBytes | undefined;
+  readonly rows: RowStorageMeter | undefined;
 }
 
 /** A measurement that runs in steps of a few milliseconds. */
@@ -57,7 +57,7 @@ interface Measure {
 }
 
 /** The interval between checks for a due measurement. */
-const LOOK_MS = 1_000;
+const POLL_MS = 1_000;
 /**
  * Each pause is this many times as long as the preceding step, so measuring uses 5% of the time.
  */
@@ -68,9 +68,9 @@ const START_STEPS_MAX = 250;
 
 export class Quotas {
   readonly #parts: QuotasParts;
-  readonly #subjects: Subjects;
-  readonly #points: readonly [PointBytes, SpreadPointBytes];
-  #uses = new Map<Subject, NamespaceUse>();
+  readonly #subjects: LimitSubjects;
+  readonly #points: readonly [PointStorageMeter, RemotePointStorageMeter];
+  #uses = new Map<LimitSubject, NamespaceUse>();
   #owners: RowOwners<NamespaceUse> | undefined;
   #measures: readonly Measure[] = [];
   /** The measurements that have not had a step yet in the current round. */
@@ -79,10 +79,13 @@ export class Quotas {
   #timer: Timer | undefined;
   #isRunning = false;
 
-  constructor(parts: QuotasParts, subjects: Subjects) {
+  constructor(parts: QuotasParts, subjects: LimitSubjects) {
     this.#parts = parts;
     this.#subjects = subjects;
-    this.#points = [new PointBytes(parts), new SpreadPointBytes(parts.series.spread, parts.clock)];
+    this.#points = [
+      new PointStorageMeter(parts),
+      new RemotePointStorageMeter(parts.series.spread, parts.clock),
+    ];
     this.#namespacesVersion = parts.namespaces.version;
   }
 
@@ -125,7 +128,7 @@ export class Quotas {
   }
 
   /** Returns a subject's usage of a quota. On a follower, this is always 0. */
-  used(subject: Subject, limit: LimitName): number {
+  used(subject: LimitSubject, limit: LimitName): number {
     if (!this.#isRunning) return 0;
     if (subject.kind === "databases") return this.#usedOfDatabase(subject.name, limit);
     const use = this.#uses.get(subject);
@@ -138,7 +141,7 @@ export class Quotas {
   }
 
   /** Returns the bytes that count towards a namespace's storage quota on this shard only. */
-  storedHere(subject: Subject): number {
+  storedHere(subject: LimitSubject): number {
     const use = this.#uses.get(subject);
     if (use?.rows === undefined) return 0;
     this.#followNamespaces();
@@ -148,7 +151,7 @@ export class Quotas {
   }
 
   /** Returns the pending events that count towards a namespace's quota on this shard only. */
-  pendingHere(subject: Subject): number {
+  pendingHere(subject: LimitSubject): number {
     const use = this.#uses.get(subject);
     if (use === undefined || subject.max.pendingEvents === undefined) return 0;
     use.topics.count();
@@ -167,12 +170,12 @@ export class Quotas {
     if (this.#usedOfDatabase(name, "storageBytes") >= max) throw subject.refuse("storageBytes");
   }
 
-  #useOf(subject: Subject): NamespaceUse {
+  #useOf(subject: LimitSubject): NamespaceUse {
     const { shard } = this.#parts;
     const known = this.#uses.get(subject);
     const topics = known?.topics ?? new TopicCounts(this.#parts, subject.name);
     if (subject.max.storageBytes === undefined) return { subject, topics, rows: undefined };
-    return { subject, topics, rows: known?.rows ?? new RowBytes(shard, subject.name) };
+    return { subject, topics, rows: known?.rows ?? new RowStorageMeter(shard, subject.name) };
   }
 
   #newOwners(): RowOwners<NamespaceUse> {
@@ -197,7 +200,7 @@ export class Quotas {
   #checkRows(operation: Operation): void {
     this.#followNamespaces();
     if (this.#owners === undefined) return;
-    const changes = rowChanges(operation, this.#parts.shard.tip, this.#owners);
+    const changes = storageChanges(operation, this.#parts.shard.tip, this.#owners);
     for (const [use, { adds, bytes }] of changes) if (adds) this.#checkStorage(use, bytes);
     for (const [{ rows }, change] of changes) rows?.add(change);
   }
@@ -253,7 +256,7 @@ export class Quotas {
       const measure = this.#round.pop();
       measure?.step();
       const pauseMs = Math.max(1, (clock.monotonic() - began) * PAUSE_FACTOR);
-      this.#wait(measure === undefined ? LOOK_MS : pauseMs);
+      this.#wait(measure === undefined ? POLL_MS : pauseMs);
       return measure !== undefined;
     } catch (error) {
       warnings.tell("quotas", `Storage could not be measured: ${toCronosError(error).message}`);

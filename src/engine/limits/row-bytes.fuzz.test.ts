@@ -5,8 +5,8 @@ import { openTestShard } from "../../../test/support/test-shard.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { RowBytes } from "./row-bytes.ts";
-import { rowChanges } from "./row-changes.ts";
+import { RowStorageMeter } from "./row-bytes.ts";
+import { storageChanges } from "./row-changes.ts";
 import { RowOwners } from "./row-owners.ts";
 
 const ROWS = 900;
@@ -38,7 +38,7 @@ function apply(tx: Transaction, { kind, head, at, size }: Write): void {
 
 type Write = typeof write extends fc.Arbitrary<infer Value> ? Value : never;
 
-test("RowBytes is exact after each measurement, despite concurrent writes", async () => {
+test("RowStorageMeter is exact after each measurement, despite concurrent writes", async () => {
   const property = fc.asyncProperty(fc.array(action, { maxLength: 25 }), async (actions) => {
     const { shard } = await openTestShard();
     await shard.execute((tx) => {
@@ -46,11 +46,11 @@ test("RowBytes is exact after each measurement, despite concurrent writes", asyn
         for (let at = 0; at < ROWS; at++) apply(tx, { kind: "put", head, at, size: 3 });
       }
     });
-    const rows = new RowBytes(shard, "global");
+    const rows = new RowStorageMeter(shard, "global");
     const namespaces = { pathOf: (id: number) => (id === 0 ? "global" : "other") };
     const owners = new RowOwners({ shard, namespaces }, (path) => (path === "other" ? [] : [rows]));
     shard.guard = (operation) => {
-      for (const [owner, change] of rowChanges(operation, shard.tip, owners)) owner.add(change);
+      for (const [owner, change] of storageChanges(operation, shard.tip, owners)) owner.add(change);
     };
     const check = (): void => {
       const all = heads.flatMap((head) => [...shard.tip.range(head, `${head}:`)]);

@@ -25,7 +25,7 @@ import { namespaceIdsFrom } from "../../models/namespaces/namespaces.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { RowChange } from "./row-changes.ts";
+import type { StorageChange } from "./row-changes.ts";
 import { idsOfBucket } from "./row-owners.ts";
 
 /** A step ends at either limit, which corresponds to about a millisecond. */
@@ -49,7 +49,7 @@ interface Reading {
   bytes: number;
 }
 
-export class RowBytes {
+export class RowStorageMeter {
   /** The measured size. During a rescan, it is the previous result plus the changes since. */
   bytes = 0;
   readonly #shard: Pick<Shard, "tip">;
@@ -82,7 +82,7 @@ export class RowBytes {
   }
 
   /** Accounts for an operation that is about to be applied. */
-  add({ rows, bytes, isIncomplete }: RowChange): void {
+  add({ rows, bytes, isIncomplete }: StorageChange): void {
     this.bytes = Math.max(0, this.bytes + bytes);
     this.#isStale ||= isIncomplete;
     const reading = this.#reading;

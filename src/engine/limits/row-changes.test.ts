@@ -5,7 +5,7 @@ import { CronosError } from "../../base/errors.ts";
 import { ZSpace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { rowChanges } from "./row-changes.ts";
+import { storageChanges } from "./row-changes.ts";
 import { RowOwners } from "./row-owners.ts";
 
 const space = new ZSpace(0);
@@ -16,7 +16,7 @@ async function setUp() {
   const changeOf = (write: (tx: Transaction) => void, before: ReadView = shard.tip) => {
     let told: readonly unknown[] = [];
     shard.guard = (operation) => {
-      const change = rowChanges(operation, before, owners).get("own");
+      const change = storageChanges(operation, before, owners).get("own");
       told = [change?.bytes, change?.adds, change?.isIncomplete];
     };
     shard.run(write);
@@ -25,7 +25,7 @@ async function setUp() {
   return { shard, changeOf };
 }
 
-test("rowChanges() reads a bounded part of a deleted range and marks it incomplete", async () => {
+test("storageChanges() reads a bounded part of a deleted range and marks it incomplete", async () => {
   const { shard, changeOf } = await setUp();
   const fill = (tx: Transaction): void => {
     for (let n = 1_000; n < 4_000; n++) tx.put(space.row(String(n)), Buffer.alloc(1));
@@ -38,7 +38,7 @@ test("rowChanges() reads a bounded part of a deleted range and marks it incomple
   await shard.close();
 });
 
-test("rowChanges() lets a damaged row be deleted", async () => {
+test("storageChanges() lets a damaged row be deleted", async () => {
   const { shard, changeOf } = await setUp();
   const fail = (): never => {
     throw new CronosError("CORRUPTION", "A row is damaged");

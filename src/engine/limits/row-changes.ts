@@ -16,7 +16,7 @@ const RANGE_ROWS_MAX = 1_000;
 const RANGE_BYTES_MAX = 1024 * 1024;
 
 /** An operation's effect on the storage of one quota owner. */
-export class RowChange {
+export class StorageChange {
   /** The size change of each row in bytes, which is negative if the row shrinks. */
   readonly rows: [key: Key, bytes: number][] = [];
   bytes = 0;
@@ -43,11 +43,11 @@ export function bytesOfRow(key: Key, value: Uint8Array, kind: RowKind): number {
 }
 
 /** Returns the operation's size changes per owner. `before` is the state before the operation. */
-export function rowChanges<Owner>(
+export function storageChanges<Owner>(
   operation: Pick<Operation, "peek" | "get">,
   before: ReadView,
   owners: RowOwners<Owner>,
-): ReadonlyMap<Owner, RowChange> {
+): ReadonlyMap<Owner, StorageChange> {
   owners.forgetOld();
   const touched = new TouchedRows(before, owners);
   operation.peek(touched);
@@ -66,7 +66,7 @@ export function rowChanges<Owner>(
 
 class TouchedRows<Owner> implements WriteSink {
   readonly rows = new Map<Key, { readonly kind: RowKind; readonly owners: readonly Owner[] }>();
-  readonly changes = new Map<Owner, RowChange>();
+  readonly changes = new Map<Owner, StorageChange>();
   readonly #before: ReadView;
   readonly #owners: RowOwners<Owner>;
   #rangeRows = 0;
@@ -99,9 +99,9 @@ class TouchedRows<Owner> implements WriteSink {
     if (kind === "bucket" || !this.#touchRange(start, end, kind)) this.#incomplete(owners);
   }
 
-  changesOf(owners: readonly Owner[]): readonly RowChange[] {
+  changesOf(owners: readonly Owner[]): readonly StorageChange[] {
     return owners.map((owner) => {
-      const change = this.changes.get(owner) ?? new RowChange();
+      const change = this.changes.get(owner) ?? new StorageChange();
       this.changes.set(owner, change);
       return change;
     });
@@ -155,7 +155,7 @@ class TouchedRows<Owner> implements WriteSink {
     for (const change of this.#incomplete(this.#owners.ofRow(key, "bucket"))) change.defines = true;
   }
 
-  #incomplete(owners: readonly Owner[]): readonly RowChange[] {
+  #incomplete(owners: readonly Owner[]): readonly StorageChange[] {
     const changes = this.changesOf(owners);
     for (const change of changes) change.isIncomplete = true;
     return changes;

@@ -4,9 +4,9 @@ import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { SpreadPoints } from "../series/points/spread-points.ts";
 
-const REST_MS = 1_000;
+const INTERVAL_MS = 1_000;
 
-export class SpreadPointBytes {
+export class RemotePointStorageMeter {
   readonly #points: SpreadPoints;
   readonly #clock: Pick<Clock, "monotonic">;
   /** Each remote shard's bytes, keyed by retention policy id. */
@@ -32,12 +32,12 @@ export class SpreadPointBytes {
   step(): void {
     this.#dueAt = Infinity;
     // While a shard is down, the previous values remain in use.
-    void this.#ask()
+    void this.#poll()
       .catch(() => {})
-      .then(() => (this.#dueAt = this.#clock.monotonic() + REST_MS));
+      .then(() => (this.#dueAt = this.#clock.monotonic() + INTERVAL_MS));
   }
 
-  async #ask(): Promise<void> {
+  async #poll(): Promise<void> {
     const others = this.#points.map.shards.filter((shard) => shard !== META_SHARD);
     const service = await this.#points.reach(others);
     this.#bytes = await Promise.all(others.map((shard) => service.call(shard, "bytes")));

@@ -1,11 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError } from "../../base/errors.ts";
-import { isQuotaRefusal, Subject } from "./subject.ts";
+import { isQuotaRefusal, LimitSubject } from "./subject.ts";
 
-test("Subject.refuse() counts the refusal and puts the retry delay in the message", () => {
+test("LimitSubject.refuse() counts the refusal and puts the retry delay in the message", () => {
   const told: string[] = [];
-  const subject = new Subject({ kind: "namespaces", name: "team" }, (limit) => told.push(limit));
+  const subject = new LimitSubject({ kind: "namespaces", name: "team" }, (limit) =>
+    told.push(limit),
+  );
   subject.change({ eventsPerSecond: 5, storageBytes: 10 }, 0);
   const errors = [subject.refuse("eventsPerSecond", 250), subject.refuse("storageBytes")];
   assert.equal(
@@ -22,9 +24,9 @@ test("Subject.refuse() counts the refusal and puts the retry delay in the messag
   assert.equal(new CronosError("NOT_FOUND", "retry after 1 ms").retryAfterMs, undefined);
 });
 
-test("Subject counts a request's bytes once, as request bytes or as database bytes", () => {
+test("LimitSubject counts a request's bytes once, as request bytes or as database bytes", () => {
   const amounts = (["users", "databases"] as const).map((kind) => {
-    const subject = new Subject({ kind, name: "x" }, () => {});
+    const subject = new LimitSubject({ kind, name: "x" }, () => {});
     subject.change({ bytesPerSecond: 1 }, 0);
     return subject.rates.map(({ amount }) => amount);
   });

@@ -2,7 +2,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { limitDefinitions, subjectKinds } from "./limit-names.ts";
 import type { LimitName, LimitValues, SubjectKind, SubjectName } from "./limit-names.ts";
-import { Rate } from "./rate.ts";
+import { RateBucket } from "./rate.ts";
 
 /** Maps each quantity of a request to the rate limit that it counts against. */
 const rateLimits = {
@@ -18,12 +18,12 @@ const rateLimits = {
 type AmountName = keyof typeof rateLimits;
 
 /** The quantities that a request charges against rate limits. */
-export type Amounts = { readonly [Name in AmountName]?: number };
+export type RequestAmounts = { readonly [Name in AmountName]?: number };
 
 export interface SubjectRate {
   readonly amount: AmountName;
   readonly limit: LimitName;
-  readonly rate: Rate;
+  readonly rate: RateBucket;
 }
 
 /**
@@ -32,7 +32,7 @@ export interface SubjectRate {
 const RETRY_MS = 1_000;
 const STORAGE_RETRY_MS = 10_000;
 
-export class Subject implements SubjectName {
+export class LimitSubject implements SubjectName {
   readonly kind: SubjectKind;
   readonly name: string;
   max: LimitValues = {};
@@ -64,7 +64,7 @@ export class Subject implements SubjectName {
       const otherBytes = this.kind === "databases" ? "bytes" : "databaseBytes";
       if (perSecond === undefined || amount === otherBytes) return [];
       const kept = before.find((each) => each.limit === limit && each.rate.perSecond === perSecond);
-      return [kept ?? { amount, limit, rate: new Rate(perSecond, now) }];
+      return [kept ?? { amount, limit, rate: new RateBucket(perSecond, now) }];
     });
   }
 

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
-import { binary } from "../auth/binary.ts";
-import { Subjects } from "./subjects.ts";
+import { toBinaryString } from "../auth/binary.ts";
+import { LimitSubjects } from "./subjects.ts";
 
 async function setUp() {
   const { shard } = await openTestShard();
   const clock = { monotonic: () => 0 };
-  const open = () => new Subjects({ shard, clock, onChange: () => {}, onRefused: () => {} });
+  const open = () => new LimitSubjects({ shard, clock, onChange: () => {}, onRefused: () => {} });
   return { shard, open, subjects: open() };
 }
 
-test("Subjects are restored from their stored rows", async () => {
+test("LimitSubjects are restored from their stored rows", async () => {
   const { shard, open, subjects } = await setUp();
   await subjects.put({ kind: "keys", name: "home/a:b" }, { pointsPerSecond: 5 });
   await subjects.put({ kind: "users", name: "zoë" }, { connections: 1 });
@@ -28,13 +28,13 @@ test("Subjects are restored from their stored rows", async () => {
         ["keys", "home/a:b", { pointsPerSecond: 5 }],
       ],
     );
-    assert.equal(each.of("users").get(binary("zoë"))?.name, "zoë");
+    assert.equal(each.of("users").get(toBinaryString("zoë"))?.name, "zoë");
   }
   await assert.rejects(subjects.delete({ kind: "users", name: "x".repeat(2000) }), /at most 1800/);
   await shard.close();
 });
 
-test("Subjects.over() finds a namespace and its ancestors by whole names", async () => {
+test("LimitSubjects.over() finds a namespace and its ancestors by whole names", async () => {
   const { shard, subjects } = await setUp();
   for (const name of ["a", "a.b.c", "ab"]) {
     await subjects.put({ kind: "namespaces", name }, { connections: 1 });
@@ -49,12 +49,12 @@ test("Subjects.over() finds a namespace and its ancestors by whole names", async
   await shard.close();
 });
 
-test("Subjects follow rows written by another node and keep their counters", async (t) => {
+test("LimitSubjects follow rows written by another node and keep their counters", async (t) => {
   const { shard, subjects: leading } = await setUp();
   const attach = t.mock.method(shard, "attach");
   const onChange = t.mock.fn();
   const clock = { monotonic: () => 0 };
-  const following = new Subjects({ shard, clock, onChange, onRefused: () => {} });
+  const following = new LimitSubjects({ shard, clock, onChange, onRefused: () => {} });
   const refresh = (): void => attach.mock.calls[0]?.arguments[0].rebuild(shard.tip);
   const ann = { kind: "users", name: "ann" } as const;
   await leading.put(ann, { connections: 1 });

@@ -14,31 +14,33 @@ import { DEPTH_MAX } from "../../models/namespaces/namespace-path.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { binary } from "../auth/binary.ts";
-import { kindNames } from "./limit-names.ts";
+import { toBinaryString } from "../auth/binary.ts";
+import { subjectKindNames } from "./limit-names.ts";
 import type { LimitName, LimitValues, SubjectKind, SubjectName } from "./limit-names.ts";
-import { Subject } from "./subject.ts";
+import { LimitSubject } from "./subject.ts";
 
 const prefix: Key = "L";
 export { prefix as limitsPrefix };
 export const SUBJECTS_MAX = 10_000;
 const NAME_BYTES_MAX = 1_800;
 
-export interface SubjectsParts {
+export interface LimitSubjectsParts {
   readonly shard: Shard;
   readonly clock: Pick<Clock, "monotonic">;
   readonly onChange: () => void;
   readonly onRefused: (kind: SubjectKind, limit: LimitName, count: number) => void;
 }
 
-export class Subjects {
-  readonly #parts: SubjectsParts;
+export class LimitSubjects {
+  readonly #parts: LimitSubjectsParts;
   /** All subjects, keyed by row key. */
-  readonly #all = new Map<Key, Subject>();
+  readonly #all = new Map<Key, LimitSubject>();
   /** The subjects by kind and name. User names are binary strings here, as in engine/auth. */
-  readonly #byKind = new Map(kindNames.map((kind) => [kind, new Map<string, Subject>()]));
+  readonly #byKind = new Map(
+    subjectKindNames.map((kind) => [kind, new Map<string, LimitSubject>()]),
+  );
 
-  constructor(parts: SubjectsParts) {
+  constructor(parts: LimitSubjectsParts) {
     this.#parts = parts;
     this.#load(parts.shard.tip);
     parts.shard.attach({ rebuild: (view) => this.reload(view) });
@@ -53,20 +55,20 @@ export class Subjects {
   }
 
   /** All subjects, sorted by kind and then by name. */
-  get all(): readonly Subject[] {
-    return kindNames.flatMap((kind) => {
+  get all(): readonly LimitSubject[] {
+    return subjectKindNames.flatMap((kind) => {
       return [...this.of(kind).values()].toSorted((a, b) => (a.name < b.name ? -1 : 1));
     });
   }
 
-  of(kind: SubjectKind): ReadonlyMap<string, Subject> {
+  of(kind: SubjectKind): ReadonlyMap<string, LimitSubject> {
     return this.#byKind.get(kind) ?? new Map();
   }
 
   /** Returns the subjects for the namespace and each of its ancestors that has limits. */
-  over(namespace: string): Subject[] {
+  over(namespace: string): LimitSubject[] {
     const limited = this.of("namespaces");
-    const found: Subject[] = [];
+    const found: LimitSubject[] = [];
     for (let depth = 0, end = 0; limited.size > 0 && depth < DEPTH_MAX && end >= 0; depth++) {
       end = namespace.indexOf(".", end + 1);
       const subject = limited.get(end < 0 ? namespace : namespace.slice(0, end));
@@ -76,7 +78,7 @@ export class Subjects {
   }
 
   /** Replaces all limits of a subject. Resolves once that is durable. */
-  async put(name: SubjectName, max: LimitValues): Promise<Subject> {
+  async put(name: SubjectName, max: LimitValues): Promise<LimitSubject> {
     const key = rowKey(name);
     const value = Buffer.from(JSON.stringify(max));
     await this.#parts.shard.execute((tx) => {
@@ -123,11 +125,11 @@ export class Subjects {
     return hasChanged || gone.size > 0;
   }
 
-  #set(name: SubjectName, max: LimitValues): Subject {
+  #set(name: SubjectName, max: LimitValues): LimitSubject {
     const { clock, onRefused } = this.#parts;
     const key = rowKey(name);
     const refused = (limit: LimitName, count: number): void => onRefused(name.kind, limit, count);
-    const subject = this.#all.get(key) ?? new Subject(name, refused);
+    const subject = this.#all.get(key) ?? new LimitSubject(name, refused);
     subject.change(max, clock.monotonic());
     this.#all.set(key, subject);
     this.#byKind.get(name.kind)?.set(lookupName(name), subject);
@@ -143,11 +145,11 @@ export class Subjects {
 }
 
 function lookupName({ kind, name }: SubjectName): string {
-  return kind === "users" ? binary(name) : name;
+  return kind === "users" ? toBinaryString(name) : name;
 }
 
 function rowKey({ kind, name }: SubjectName): Key {
-  const bytes = binary(name);
+  const bytes = toBinaryString(name);
   if (bytes.length <= NAME_BYTES_MAX) return `${prefix}${kind}:${bytes}`;
   const text = `Name must have at most ${NAME_BYTES_MAX} bytes to have limits: it has`;
   throw new CronosError("INVALID_ARGUMENT", `${text} ${bytes.length}`);
@@ -155,6 +157,6 @@ function rowKey({ kind, name }: SubjectName): Key {
 
 function nameIn(key: Key): SubjectName | undefined {
   const colon = key.indexOf(":");
-  const kind = kindNames.find((each) => each === key.slice(prefix.length, colon));
+  const kind = subjectKindNames.find((each) => each === key.slice(prefix.length, colon));
   return kind && { kind, name: Buffer.from(key.slice(colon + 1), "latin1").toString() };
 }

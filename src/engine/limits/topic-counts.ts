@@ -11,7 +11,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
 /** The age at which counts are stale, because events fire and retention removes them. */
-const OLD_MS = 1_000;
+const STALE_MS = 1_000;
 /**
  * Up to this many partitions are recounted on every request. With more, recounts are spaced 1 ms
  * apart per PARTITIONS_PER_MS partitions.
@@ -33,7 +33,7 @@ export class TopicCounts {
   readonly #parts: TopicCountsParts;
   readonly #path: string;
   #countedAt = -Infinity;
-  #restMs = 0;
+  #cooldownMs = 0;
 
   constructor(parts: TopicCountsParts, path: string) {
     this.#parts = parts;
@@ -41,7 +41,7 @@ export class TopicCounts {
   }
 
   get isOld(): boolean {
-    return this.#parts.clock.monotonic() - this.#countedAt >= OLD_MS;
+    return this.#parts.clock.monotonic() - this.#countedAt >= STALE_MS;
   }
 
   add(pending: number, bytes: number): void {
@@ -53,7 +53,7 @@ export class TopicCounts {
   count(tree: ReadView = this.#parts.shard.tip): void {
     const { clock, model } = this.#parts;
     const now = clock.monotonic();
-    if (now - this.#countedAt < this.#restMs) return;
+    if (now - this.#countedAt < this.#cooldownMs) return;
     let pending = 0;
     let bytes = 0;
     let work = 0;
@@ -71,6 +71,6 @@ export class TopicCounts {
     this.pending = pending;
     this.bytes = bytes;
     this.#countedAt = now;
-    this.#restMs = work <= FEW_PARTITIONS ? 0 : work / PARTITIONS_PER_MS;
+    this.#cooldownMs = work <= FEW_PARTITIONS ? 0 : work / PARTITIONS_PER_MS;
   }
 }

@@ -7,10 +7,10 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { AllKeysApi } from "../keys/all-keys-api.ts";
 
-const ANSWER_MS = 200;
-const TURN_MS = 3;
+const REQUEST_MS = 200;
+const TICK_MS = 3;
 /** Forces a yield after this many slices even if the clock does not advance, as in simulations. */
-const TURN_SLICES_MAX = 64;
+const TICK_SLICES_MAX = 64;
 
 export interface MonitorParts {
   readonly shard: Shard;
@@ -20,17 +20,17 @@ export interface MonitorParts {
   readonly allKeys?: () => AllKeysApi | undefined;
 }
 
-export class Budget {
+export class TimeBudget {
   readonly #parts: MonitorParts;
   readonly #endsAt: number;
-  #turnEndsAt: number;
+  #yieldAt: number;
   #slices = 0;
 
-  constructor(parts: MonitorParts, ms = ANSWER_MS) {
+  constructor(parts: MonitorParts, ms = REQUEST_MS) {
     const now = parts.clock.monotonic();
     this.#parts = parts;
     this.#endsAt = now + ms;
-    this.#turnEndsAt = now + TURN_MS;
+    this.#yieldAt = now + TICK_MS;
   }
 
   /**
@@ -41,9 +41,9 @@ export class Budget {
     const { clock, model } = this.#parts;
     const now = clock.monotonic();
     if (now >= this.#endsAt) return false;
-    if (now < this.#turnEndsAt && ++this.#slices < TURN_SLICES_MAX) return true;
+    if (now < this.#yieldAt && ++this.#slices < TICK_SLICES_MAX) return true;
     await model.reads.pause();
-    this.#turnEndsAt = clock.monotonic() + TURN_MS;
+    this.#yieldAt = clock.monotonic() + TICK_MS;
     this.#slices = 0;
     return true;
   }
@@ -70,7 +70,7 @@ export class TallyReader {
   }
 
   /** Advances the tallies within the budget. Returns true if they are now complete. */
-  async read(tallies: readonly Tally[], budget: Budget): Promise<boolean> {
+  async read(tallies: readonly Tally[], budget: TimeBudget): Promise<boolean> {
     if (await budget.complete(tallies)) return true;
     const isIdle = this.#waiting.size === 0;
     for (const tally of tallies) this.#waiting.add(tally);
@@ -80,7 +80,7 @@ export class TallyReader {
 
   async #readAll(): Promise<void> {
     // Errors are ignored here, because the next request hits the same damaged row and reports it.
-    await new Budget(this.#parts, Infinity).complete(this.#waiting).catch(() => false);
+    await new TimeBudget(this.#parts, Infinity).complete(this.#waiting).catch(() => false);
     this.#waiting.clear();
   }
 }

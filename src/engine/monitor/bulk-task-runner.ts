@@ -11,7 +11,7 @@ import { isTaskFinished } from "./bulk-task.ts";
 import type { BulkTaskRequest, BulkTaskRow, BulkTaskState } from "./bulk-task.ts";
 import { nextTaskStep, crossShardKeysStep } from "./bulk-task-step.ts";
 import type { BulkTaskStepParts } from "./bulk-task-step.ts";
-import type { AwayReads } from "./topic-reads.ts";
+import type { RemoteMonitorCalls } from "./topic-reads.ts";
 
 /** These limits apply separately to real tasks and to dry runs. */
 const OPEN_TASKS_MAX = 32;
@@ -21,8 +21,8 @@ const RETRY_MS = 1000;
 
 export interface BulkTaskRunnerParts extends BulkTaskStepParts {
   readonly metrics: EngineMetrics;
-  /** Runs a step on the shard that has the task's topic. See AwayReads. */
-  readonly awayStep?: AwayReads["step"];
+  /** Runs a step on the shard that has the task's topic. See RemoteMonitorCalls. */
+  readonly awayStep?: RemoteMonitorCalls["step"];
 }
 
 export class BulkTaskRunner {

@@ -17,9 +17,9 @@ import { scanKeySlice } from "../../models/keys/key-levels.ts";
 import type { ListedKey, Taking } from "../../models/keys/key-levels.ts";
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { binary } from "../auth/binary.ts";
+import { toBinaryString } from "../auth/binary.ts";
 import type { MonitorParts } from "./budget.ts";
-import { deadScan, eventScan, groupsOf, requireIndexed } from "./filter.ts";
+import { deadLetterScan, eventScan, matchingGroups, requireDeadLettersIndexed } from "./filter.ts";
 import { withStoredProgress } from "./bulk-task-progress.ts";
 import { isDeadLetterTask, unfinishedStates } from "./bulk-task.ts";
 import type { BulkTaskRow } from "./bulk-task.ts";
@@ -66,7 +66,7 @@ export async function crossShardKeysStep(
   if (namespace === undefined) throw namespaceRemoved();
   const batch = new StepBatch(task);
   const found: Key[] = [];
-  const place = { namespace, prefix: binary(task.filter.prefix ?? "") };
+  const place = { namespace, prefix: toBinaryString(task.filter.prefix ?? "") };
   const take = taker(batch, found);
   const { scanned, next } = await all.slice(place, { from: task.keys ?? "", take });
   if (task.dryRun !== true && found.length > 0) await all.delete(namespace, found);
@@ -156,7 +156,7 @@ function keysStep({ shard, keysOf }: BulkTaskStepParts, { task, batch }: Steppin
   if (keys === undefined) throw namespaceRemoved();
   const found: Key[] = [];
   const take = taker(batch, found);
-  const scan = { ...keys, prefix: binary(task.filter.prefix ?? "") };
+  const scan = { ...keys, prefix: toBinaryString(task.filter.prefix ?? "") };
   const { scanned, next } = scanKeySlice(shard.tip, scan, { from: task.keys ?? "", take });
   const change = (tx: Transaction): void => {
     tx.useReserve();
@@ -218,15 +218,15 @@ function eventsStep(
 function lettersStep(parts: MonitorParts, topic: Topic, { task, batch }: Stepping): Stepped {
   const { shard, model, clock } = parts;
   const { action, filter, letters: cursor } = task;
-  const groups = groupsOf(model, [topic], filter);
-  requireIndexed(groups);
+  const groups = matchingGroups(model, [topic], filter);
+  requireDeadLettersIndexed(groups);
   const to = Math.min(filter.to ?? Infinity, cutoffOf(task) + 1);
   const letters: FoundLetter[] = [];
   const take = (letter: FoundLetter): boolean => {
     const { event } = letter.failed;
     return batch.add(event, event) && letters.push(letter) > 0;
   };
-  const slice = scanDeadSlice(shard.tip, deadScan(groups, { ...filter, to }, false), {
+  const slice = scanDeadSlice(shard.tip, deadLetterScan(groups, { ...filter, to }, false), {
     cursor,
     take,
   });

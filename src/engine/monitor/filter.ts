@@ -34,7 +34,7 @@ export interface EventFilter extends ContentFilter {
 }
 
 /** Throws INVALID_ARGUMENT if the time range is invalid or appears to be in seconds. */
-export function checkTimes(times: Pick<EventFilter, "from" | "to">, now: number): void {
+export function checkTimeRange(times: Pick<EventFilter, "from" | "to">, now: number): void {
   for (const name of ["from", "to"] as const) {
     const time = times[name];
     if (time === undefined) continue;
@@ -59,7 +59,7 @@ export function eventScan(
   return { topic, groups, group, states: new Set(states), from, to, matches, order };
 }
 
-export function deadScan(
+export function deadLetterScan(
   groups: readonly Group[],
   filter: EventFilter,
   reverse: boolean,
@@ -72,7 +72,7 @@ export function deadScan(
  * Returns the topics' groups that match the filter. Throws NOT_FOUND if the filter names both a
  * topic and a group, and that group does not exist.
  */
-export function groupsOf(
+export function matchingGroups(
   model: EventsModel,
   topics: readonly Topic[],
   { topic, group }: Pick<EventFilter, "topic" | "group">,
@@ -86,7 +86,7 @@ export function groupsOf(
 /**
  * Throws UNAVAILABLE while dead letters are being indexed, since a scan would silently miss some.
  */
-export function requireIndexed(groups: readonly Group[]): void {
+export function requireDeadLettersIndexed(groups: readonly Group[]): void {
   if (groups.every(({ isIndexed, deadLetters }) => isIndexed || deadLetters === 0)) return;
   throw new CronosError("UNAVAILABLE", "Dead letters of an earlier version are being indexed");
 }

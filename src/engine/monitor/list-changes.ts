@@ -1,11 +1,11 @@
 /** Lists the audit log entries that a viewer is allowed to see. */
 import { adminRequest } from "../auth/admin-request.ts";
-import type { Change, ChangeLog } from "../auth/change-log.ts";
+import type { AuditRecord, AuditLog } from "../auth/change-log.ts";
 import { pageLimit } from "../common/page.ts";
-import { placeIn, tokenOf } from "./page-token.ts";
-import type { Viewer } from "./viewer.ts";
+import { decodePageToken, encodePageToken } from "./page-token.ts";
+import type { MonitorViewer } from "./viewer.ts";
 
-export interface ChangesQuery {
+export interface AuditLogQuery {
   readonly topic?: string | undefined;
   readonly group?: string | undefined;
   /** Selects the entries that mention this event id. */
@@ -14,9 +14,9 @@ export interface ChangesQuery {
   readonly after?: string | undefined;
 }
 
-export interface ChangesPage {
+export interface AuditLogPage {
   /** The entries, newest first. */
-  readonly changes: readonly Change[];
+  readonly changes: readonly AuditRecord[];
   readonly next?: string | undefined;
 }
 
@@ -24,11 +24,11 @@ export interface ChangesPage {
  * Returns a page of entries. Entries without a topic, such as user changes, are visible only to
  * their author and to administrators.
  */
-export async function listChanges(
-  log: ChangeLog,
-  viewer: Viewer,
-  { topic, group, id, ...page }: ChangesQuery,
-): Promise<ChangesPage> {
+export async function listAuditLog(
+  log: AuditLog,
+  viewer: MonitorViewer,
+  { topic, group, id, ...page }: AuditLogQuery,
+): Promise<AuditLogPage> {
   viewer.require("listGroups", topic);
   const isAdministrator = viewer.allows(adminRequest("acl|log"));
   const { namespace, userName } = viewer;
@@ -37,7 +37,7 @@ export async function listChanges(
     if (!seen.has(name)) seen.set(name, viewer.sees("listGroups", name));
     return seen.get(name) === true;
   };
-  const isWanted = (change: Change): boolean => {
+  const isWanted = (change: AuditRecord): boolean => {
     if ((change.namespace ?? namespace) !== namespace) return false;
     if (topic !== undefined && change.topic !== topic) return false;
     if (group !== undefined && change.group !== group) return false;
@@ -46,10 +46,10 @@ export async function listChanges(
     return isAdministrator || change.user === userName;
   };
   const limit = pageLimit(page.limit);
-  const before = page.after === undefined ? undefined : placeIn(page.after, isNumber);
+  const before = page.after === undefined ? undefined : decodePageToken(page.after, isNumber);
   const found = await log.list(isWanted, { limit: limit + 1, before });
   const last = found.length > limit ? found[limit - 1] : undefined;
-  return { changes: found.slice(0, limit), next: last && tokenOf(last.number) };
+  return { changes: found.slice(0, limit), next: last && encodePageToken(last.number) };
 }
 
 function isNumber(value: unknown): value is number {

@@ -12,13 +12,13 @@ import { levelOf, neighbourOf, placeOf, scanKeySlice } from "../../models/keys/k
 import type { KeyScan, KeySlice, ListedKey, Taking } from "../../models/keys/key-levels.ts";
 import { Keyspace, LONG_BYTES } from "../../models/keys/rows.ts";
 import { ruleSetsOf } from "../auth/access.ts";
-import { binary } from "../auth/binary.ts";
+import { toBinaryString } from "../auth/binary.ts";
 import { listKeysRequest } from "../operations/key-requests.ts";
 import { pageLimit } from "../common/page.ts";
-import { Budget } from "./budget.ts";
+import { TimeBudget } from "./budget.ts";
 import type { MonitorParts } from "./budget.ts";
-import { placeIn, tokenOf } from "./page-token.ts";
-import type { Viewer } from "./viewer.ts";
+import { decodePageToken, encodePageToken } from "./page-token.ts";
+import type { MonitorViewer } from "./viewer.ts";
 
 export interface KeysQuery {
   readonly prefix?: string | undefined;
@@ -40,28 +40,29 @@ export interface KeysPage {
 
 export async function listKeys(
   parts: MonitorParts,
-  viewer: Viewer,
+  viewer: MonitorViewer,
   query: KeysQuery,
 ): Promise<KeysPage> {
   const request = listKeysRequest(viewer.namespace);
   viewer.requireAccess(request);
   for (const name of ["prefix", "separator"] as const) checkWellFormed(`Key ${name}`, query[name]);
-  const prefix = binary(query.prefix ?? "");
+  const prefix = toBinaryString(query.prefix ?? "");
   const scan: KeyScan = { space: new Keyspace(viewer.namespaceId), now: parts.clock.now(), prefix };
   const isWanted = (key: Key): boolean => viewer.access?.mayShow(key, request) !== false;
   const page = new Page({ ...query, prefix }, isWanted);
   const starts = readableStarts(viewer);
-  const budget = new Budget(parts);
+  const budget = new TimeBudget(parts);
   const all = parts.allKeys?.();
   const place = { namespace: viewer.namespace, prefix };
-  const first = query.after === undefined ? placeOf(prefix) : placeIn(query.after, isPlace);
+  const first =
+    query.after === undefined ? placeOf(prefix) : decodePageToken(query.after, isPosition);
   for (let from = readableFrom(first, starts); from !== undefined;) {
     const taking = { from, take: (key: ListedKey) => page.take(key) };
     const slice = all?.slice(place, taking) ?? scanKeySlice(parts.shard.tip, scan, taking);
     const { next }: KeySlice = await slice;
     from = next === undefined ? undefined : readableFrom(next, starts);
     if (from !== undefined && (page.isFull || !(await budget.goOn()))) {
-      return { levels: page.levels, items: page.items, next: tokenOf(from) };
+      return { levels: page.levels, items: page.items, next: encodePageToken(from) };
     }
   }
   const { levels, items } = page;
@@ -87,7 +88,7 @@ class Page {
 
   constructor(query: KeysQuery & { readonly prefix: Key }, isWanted: (key: Key) => boolean) {
     this.#prefix = query.prefix;
-    this.#separator = binary(query.separator ?? "");
+    this.#separator = toBinaryString(query.separator ?? "");
     this.#limit = pageLimit(query.limit);
     this.#isWanted = isWanted;
   }
@@ -108,7 +109,7 @@ class Page {
 }
 
 /** Returns the sorted literal prefixes of the key patterns that the viewer may read. */
-function readableStarts({ access }: Viewer): readonly Key[] {
+function readableStarts({ access }: MonitorViewer): readonly Key[] {
   if (access === undefined) return [""];
   const rules = ruleSetsOf(access.state).flatMap(({ keys }) => keys.filter(({ read }) => read));
   return rules.map(({ pattern }) => placeOf(globPrefix(pattern))).sort();
@@ -126,6 +127,6 @@ function isText(key: Key): boolean {
   return isUtf8(keyToBytes(key));
 }
 
-function isPlace(value: unknown): value is Key {
+function isPosition(value: unknown): value is Key {
   return typeof value === "string" && value.length <= LONG_BYTES && !/[\u0100-\uffff]/.test(value);
 }

@@ -10,37 +10,37 @@ import { contentMatcher } from "../../models/events/monitor/event-filter.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { deleteKeysRequest, listKeysRequest } from "../operations/key-requests.ts";
-import { asShown, hiddenText, showsPayloads } from "../operations/payload-rights.ts";
+import { redactPayload, hiddenText, maySeePayloads } from "../operations/payload-rights.ts";
 import type { WithPayload } from "../operations/payload-rights.ts";
 import type { Users } from "../auth/users.ts";
 import { rescheduleTo } from "../events/event-queries.ts";
 import type { DeadLetter, Schedule } from "../events/events-api.ts";
 import type { MonitorParts } from "./budget.ts";
-import { checkTimes } from "./filter.ts";
+import { checkTimeRange } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
 import { checkBulkTaskRequest, operationOfTaskAction } from "./bulk-task.ts";
 import type { BulkTask, BulkTaskRequest, BulkTaskRow } from "./bulk-task.ts";
 import type { BulkTaskRunner } from "./bulk-task-runner.ts";
-import { listChanges } from "./list-changes.ts";
-import type { ChangesPage, ChangesQuery } from "./list-changes.ts";
+import { listAuditLog } from "./list-changes.ts";
+import type { AuditLogPage, AuditLogQuery } from "./list-changes.ts";
 import { listKeys } from "./list-keys.ts";
 import type { KeysPage, KeysQuery } from "./list-keys.ts";
 import type { RateHistory, RateHistoryParts } from "./rate-history.ts";
 import { readRates } from "./read-rates.ts";
-import type { Rates, RatesQuery } from "./read-rates.ts";
+import type { EventRates, RatesQuery } from "./read-rates.ts";
 import type {
   ListedSchedule,
-  RunsQuery,
+  ScheduleRunsQuery,
   ScheduleRuns,
   SchedulesPage,
   SchedulesQuery,
 } from "./schedule-lists.ts";
-import type { DeadQuery } from "./search-dead-letters.ts";
-import type { FoundEvent, Listed, SearchPage, SearchQuery } from "./search-events.ts";
-import type { GroupStanding, TopicStanding } from "./standings.ts";
+import type { DeadLetterSearch } from "./search-dead-letters.ts";
+import type { FoundEvent, WithPayloadSize, SearchPage, SearchQuery } from "./search-events.ts";
+import type { GroupStatus, TopicStatus } from "./standings.ts";
 import type { Timelines } from "./timelines.ts";
-import type { DeadErrors, EventLife, TopicReads } from "./topic-reads.ts";
-import type { Viewer } from "./viewer.ts";
+import type { DeadLetterErrors, EventDetails, TopicReads } from "./topic-reads.ts";
+import type { MonitorViewer } from "./viewer.ts";
 
 /**
  * How long startTask() waits. Most tasks finish in this time, so the response reports them as done.
@@ -50,7 +50,7 @@ const TASK_WAIT_MS = 200;
 const INTERVAL_MS_USUAL = 10_000;
 
 /** The state shared by the monitors of all viewers. */
-export interface SharedMonitor extends MonitorParts, Pick<RateHistoryParts, "series"> {
+export interface SharedMonitorState extends MonitorParts, Pick<RateHistoryParts, "series"> {
   readonly reads: () => TopicReads;
   readonly tasks: BulkTaskRunner;
   readonly rates: RateHistory;
@@ -65,23 +65,23 @@ export interface TimelineQuery extends TimeAxis {
 }
 
 export class Monitor {
-  readonly #parts: SharedMonitor;
-  readonly #viewer: Viewer;
+  readonly #parts: SharedMonitorState;
+  readonly #viewer: MonitorViewer;
 
-  constructor(parts: SharedMonitor, viewer: Viewer) {
+  constructor(parts: SharedMonitorState, viewer: MonitorViewer) {
     this.#parts = parts;
     this.#viewer = viewer;
   }
 
   /** Returns each topic's status, or undefined if it was deleted. The caller checks permissions. */
-  topics(names: readonly string[]): Promise<readonly (TopicStanding | undefined)[]> {
+  topics(names: readonly string[]): Promise<readonly (TopicStatus | undefined)[]> {
     return this.#parts.reads().topics(names.map((name) => this.#idOf(name)));
   }
 
   /** Returns each group's status, or undefined if it was deleted. The caller checks permissions. */
   groups(
     names: readonly { readonly topic: string; readonly group: string }[],
-  ): Promise<readonly (GroupStanding | undefined)[]> {
+  ): Promise<readonly (GroupStatus | undefined)[]> {
     const places = names.map(({ topic, group }) => ({ topicId: this.#idOf(topic), group }));
     return this.#parts.reads().groups(places);
   }
@@ -91,7 +91,7 @@ export class Monitor {
   ): Promise<Timelines & { readonly next?: string | undefined }> {
     const { after = "", limit } = query;
     const topics = this.#topicsOf("listPartitions", query).filter(({ name }) => name > after);
-    const read = await this.#parts.reads().timeline(idsOf(topics.slice(0, limit)), query);
+    const read = await this.#parts.reads().timeline(topicIdsOf(topics.slice(0, limit)), query);
     const next = read.topics.length < topics.length ? read.topics.at(-1)?.topic : undefined;
     return this.#durable({ ...read, next });
   }
@@ -99,17 +99,20 @@ export class Monitor {
   async search(query: SearchQuery): Promise<SearchPage<FoundEvent>> {
     const topics = this.#topicsOf("replay", query);
     const filter = this.#allowedFilter("replay", topics, query);
-    return this.#shownPage("replay", await this.#parts.reads().search(idsOf(topics), filter));
+    return this.#shownPage("replay", await this.#parts.reads().search(topicIdsOf(topics), filter));
   }
 
   /** Returns an event's current state and history, or undefined if the id is unknown. */
-  async life(topicName: string, id: string): Promise<EventLife | undefined> {
+  async life(topicName: string, id: string): Promise<EventDetails | undefined> {
     this.#viewer.require("get", topicName);
     checkWellFormed("Event id", id);
     const life = await this.#parts.reads().life(this.#idOf(topicName), id);
     if (life === undefined) return undefined;
     const { whereabouts: found } = life;
-    const shown = found && { ...found, event: asShown(this.#viewer.access, "get", found.event) };
+    const shown = found && {
+      ...found,
+      event: redactPayload(this.#viewer.access, "get", found.event),
+    };
     return this.#durable({ ...life, whereabouts: shown });
   }
 
@@ -119,29 +122,35 @@ export class Monitor {
     return this.#parts.reads().watch(this.#viewer.topic(topic).id, watcher);
   }
 
-  async deadLetters(query: DeadQuery): Promise<SearchPage<Listed<DeadLetter>>> {
+  async deadLetters(query: DeadLetterSearch): Promise<SearchPage<WithPayloadSize<DeadLetter>>> {
     const topics = this.#topicsOf("listDeadLetters", query);
     const filter = this.#allowedFilter("listDeadLetters", topics, query);
-    const { places: _, ...page } = await this.#parts.reads().deadLetters(idsOf(topics), filter);
+    const { places: _, ...page } = await this.#parts
+      .reads()
+      .deadLetters(topicIdsOf(topics), filter);
     return this.#shownPage("listDeadLetters", page);
   }
 
-  async deadErrors(query: Pick<EventFilter, "topic" | "group">): Promise<DeadErrors> {
+  async deadErrors(query: Pick<EventFilter, "topic" | "group">): Promise<DeadLetterErrors> {
     const topics = this.#topicsOf("listDeadLetters", query);
-    return this.#durable(await this.#parts.reads().deadErrors(idsOf(topics), query));
+    return this.#durable(await this.#parts.reads().deadErrors(topicIdsOf(topics), query));
   }
 
-  async rates(query: RatesQuery): Promise<Rates> {
-    await this.#parts.reads().checkGroup(idsOf(this.#topicsOf("listPartitions", query)), query);
+  async rates(query: RatesQuery): Promise<EventRates> {
+    await this.#parts
+      .reads()
+      .checkGroup(topicIdsOf(this.#topicsOf("listPartitions", query)), query);
     const { series, clock, rates } = this.#parts;
     const intervalMs = rates.intervalMs || INTERVAL_MS_USUAL;
     return readRates({ series, intervalMs, now: clock.now() }, this.#viewer, query);
   }
 
   async schedules(query: SchedulesQuery): Promise<SchedulesPage<ListedSchedule>> {
-    const page = await this.#parts.reads().schedules(idsOf(this.#scheduleTopics(query)), query);
+    const page = await this.#parts
+      .reads()
+      .schedules(topicIdsOf(this.#scheduleTopics(query)), query);
     const { access } = this.#viewer;
-    const schedules = page.schedules.map((each) => asShown(access, "listSchedules", each));
+    const schedules = page.schedules.map((each) => redactPayload(access, "listSchedules", each));
     return this.#durable({ ...page, schedules });
   }
 
@@ -151,18 +160,18 @@ export class Monitor {
     return this.#parts.reads().withLastRuns(schedules.map((each) => [idOf(each), each]));
   }
 
-  async runs(query: RunsQuery): Promise<SchedulesPage<ScheduleRuns>> {
+  async runs(query: ScheduleRunsQuery): Promise<SchedulesPage<ScheduleRuns>> {
     const topics = this.#scheduleTopics(query);
-    checkTimes(query, this.#parts.clock.now());
-    return this.#durable(await this.#parts.reads().runs(idsOf(topics), query));
+    checkTimeRange(query, this.#parts.clock.now());
+    return this.#durable(await this.#parts.reads().runs(topicIdsOf(topics), query));
   }
 
   async keys(query: KeysQuery): Promise<KeysPage> {
     return this.#durable(await listKeys(this.#parts, this.#viewer, query));
   }
 
-  async changes(query: ChangesQuery): Promise<ChangesPage> {
-    return this.#durable(await listChanges(this.#parts.users.changes, this.#viewer, query));
+  async changes(query: AuditLogQuery): Promise<AuditLogPage> {
+    return this.#durable(await listAuditLog(this.#parts.users.changes, this.#viewer, query));
   }
 
   async startTask(request: BulkTaskRequest): Promise<BulkTask> {
@@ -172,7 +181,7 @@ export class Monitor {
     this.#requireAction(request);
     // Read permission is required too, because a filter's matches reveal the events' content.
     const topics = action === "delete-keys" ? [] : this.#topicsOf("replay", filter);
-    await this.#parts.reads().checkGroup(idsOf(topics), filter);
+    await this.#parts.reads().checkGroup(topicIdsOf(topics), filter);
     contentMatcher(filter);
     if (at !== undefined) rescheduleTo(at, clock.now());
     await this.#parts.shard.room();
@@ -245,7 +254,7 @@ export class Monitor {
   ): Filter {
     const { access } = this.#viewer;
     if (access === undefined || filter.text === undefined) return filter;
-    const seesAll = topics.every(({ name }) => showsPayloads(access, operation, name));
+    const seesAll = topics.every(({ name }) => maySeePayloads(access, operation, name));
     return seesAll ? filter : { ...filter, skipsPayloads: true };
   }
 
@@ -253,7 +262,7 @@ export class Monitor {
     operation: string,
     page: SearchPage<Item>,
   ): Promise<SearchPage<Item>> {
-    const items = page.items.map((item) => asShown(this.#viewer.access, operation, item));
+    const items = page.items.map((item) => redactPayload(this.#viewer.access, operation, item));
     return this.#durable({ ...page, items });
   }
 
@@ -267,11 +276,11 @@ export class Monitor {
   }
 
   #topicsOf(
-    operation: Parameters<Viewer["require"]>[0],
+    operation: Parameters<MonitorViewer["require"]>[0],
     filter: Pick<EventFilter, "topic" | "from" | "to">,
   ) {
     this.#viewer.require(operation, filter.topic);
-    checkTimes(filter, this.#parts.clock.now());
+    checkTimeRange(filter, this.#parts.clock.now());
     return this.#viewer.topics(operation, filter.topic);
   }
 
@@ -292,6 +301,6 @@ export class Monitor {
   }
 }
 
-export function idsOf(topics: readonly Topic[]): number[] {
+export function topicIdsOf(topics: readonly Topic[]): number[] {
   return topics.map(({ id }) => id);
 }

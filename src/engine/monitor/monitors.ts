@@ -6,38 +6,38 @@ import type { Account, Users } from "../auth/users.ts";
 import { BulkTaskRunner } from "./bulk-task-runner.ts";
 import type { BulkTaskRunnerParts } from "./bulk-task-runner.ts";
 import { Monitor } from "./monitor.ts";
-import type { SharedMonitor } from "./monitor.ts";
+import type { SharedMonitorState } from "./monitor.ts";
 import { RateHistory } from "./rate-history.ts";
 import type { RateHistoryParts } from "./rate-history.ts";
-import { OwnReads } from "./topic-reads.ts";
-import type { AwayReads, TopicReads } from "./topic-reads.ts";
-import { Viewer } from "./viewer.ts";
+import { LocalTopicReads } from "./topic-reads.ts";
+import type { RemoteMonitorCalls, TopicReads } from "./topic-reads.ts";
+import { MonitorViewer } from "./viewer.ts";
 
-export interface MonitorsParts extends BulkTaskRunnerParts, RateHistoryParts {
+export interface MonitorServiceParts extends BulkTaskRunnerParts, RateHistoryParts {
   readonly users: Users;
   /** Returns a namespace's id, or throws NOT_FOUND. */
   readonly namespaceId: (name: string) => number;
 }
 
-export class Monitors {
+export class MonitorService {
   /** Reads the topics of the local shard. */
-  readonly own: OwnReads;
-  readonly #parts: MonitorsParts;
-  readonly #shared: SharedMonitor;
-  #spread: (TopicReads & AwayReads) | undefined;
+  readonly own: LocalTopicReads;
+  readonly #parts: MonitorServiceParts;
+  readonly #shared: SharedMonitorState;
+  #sharded: (TopicReads & RemoteMonitorCalls) | undefined;
 
-  constructor(parts: MonitorsParts) {
-    const tasks = new BulkTaskRunner({ ...parts, awayStep: (task) => this.#spread?.step(task) });
-    const rates = new RateHistory({ ...parts, awayPoints: (time) => this.#spread?.points(time) });
-    this.own = new OwnReads(parts, rates);
+  constructor(parts: MonitorServiceParts) {
+    const tasks = new BulkTaskRunner({ ...parts, awayStep: (task) => this.#sharded?.step(task) });
+    const rates = new RateHistory({ ...parts, awayPoints: (time) => this.#sharded?.points(time) });
+    this.own = new LocalTopicReads(parts, rates);
     parts.shard.attach(tasks);
     this.#parts = parts;
-    this.#shared = { ...parts, tasks, rates, reads: () => this.#spread ?? this.own };
+    this.#shared = { ...parts, tasks, rates, reads: () => this.#sharded ?? this.own };
   }
 
   /** Routes all further reads through `reads`, because topics may now be on other shards. */
-  spreadOver(reads: TopicReads & AwayReads): void {
-    this.#spread = reads;
+  spreadOver(reads: TopicReads & RemoteMonitorCalls): void {
+    this.#sharded = reads;
   }
 
   /** Starts the bulk tasks, which run only on the leader. */
@@ -54,7 +54,7 @@ export class Monitors {
   of(namespace: string, account?: Account): Monitor {
     const namespaceId = (): number => this.#parts.namespaceId(namespace);
     const { model } = this.#parts;
-    return new Monitor(this.#shared, new Viewer({ model, namespace, namespaceId, account }));
+    return new Monitor(this.#shared, new MonitorViewer({ model, namespace, namespaceId, account }));
   }
 
   async close(): Promise<void> {

@@ -1,24 +1,27 @@
 /** Encodes the position at which a page ended as a token: JSON in base64url. */
 import { keyU48Max } from "../../base/key.ts";
-import { refuseToken } from "../common/page.ts";
+import { throwInvalidPageToken } from "../common/page.ts";
 
-export function tokenOf(place: unknown): string {
+export function encodePageToken(place: unknown): string {
   return Buffer.from(JSON.stringify(place)).toString("base64url");
 }
 
 /** Decodes a token. Throws INVALID_ARGUMENT if it is malformed or fails the given type guard. */
-export function placeIn<Place>(token: string, isPlace: (value: unknown) => value is Place): Place {
+export function decodePageToken<Place>(
+  token: string,
+  isPlace: (value: unknown) => value is Place,
+): Place {
   let value: unknown;
   try {
     value = JSON.parse(Buffer.from(token, "base64url").toString());
   } catch {
-    refuseToken(token);
+    throwInvalidPageToken(token);
   }
-  return isPlace(value) ? value : refuseToken(token);
+  return isPlace(value) ? value : throwInvalidPageToken(token);
 }
 
 /** Returns true if `value` is an array of integers, each between 0 and its entry in `maxima`. */
-export function areIntegers(value: unknown, maxima: readonly number[]): boolean {
+export function areBoundedIntegers(value: unknown, maxima: readonly number[]): boolean {
   if (!Array.isArray(value) || value.length !== maxima.length) return false;
   return maxima.every((max, at) => {
     const each: unknown = value[at];
@@ -26,4 +29,8 @@ export function areIntegers(value: unknown, maxima: readonly number[]): boolean 
   });
 }
 
-export const placeMaxima = { time: keyU48Max - 1, group: 2 ** 32 - 1, partition: 0xffff } as const;
+export const positionMaxima = {
+  time: keyU48Max - 1,
+  group: 2 ** 32 - 1,
+  partition: 0xffff,
+} as const;

@@ -14,13 +14,13 @@ import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Group } from "../../models/events/groups/group.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Timer } from "../../ports/clock.ts";
-import type { RareWarnings } from "../common/rare-warnings.ts";
+import type { ThrottledWarnings } from "../common/rare-warnings.ts";
 import type { Point } from "../series/results/point-lines.ts";
 import { serverDatabase } from "../series/state/server-database.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
-import { Budget } from "./budget.ts";
+import { TimeBudget } from "./budget.ts";
 import type { MonitorParts } from "./budget.ts";
-import { groupStanding } from "./standings.ts";
+import { groupStatus } from "./standings.ts";
 import { sharedGroups } from "./viewer.ts";
 
 const KEPT = "7d";
@@ -31,14 +31,14 @@ export interface RateHistoryParts extends MonitorParts {
   readonly series: (database: string) => SeriesApi;
   /** Returns a namespace's name, or undefined if it has been removed. */
   readonly namespaceName: (id: number) => string | undefined;
-  readonly warnings: RareWarnings;
+  readonly warnings: ThrottledWarnings;
   /** Fetches the points for topics on other shards. */
-  readonly awayPoints?: (time: number) => Promise<readonly Figures[]> | undefined;
+  readonly awayPoints?: (time: number) => Promise<readonly StatisticsPoint[]> | undefined;
 }
 
 type Totals = Readonly<Record<string, number>>;
 
-export interface Figures {
+export interface StatisticsPoint {
   readonly measurement: string;
   readonly tags: Readonly<Record<string, string>> & { readonly namespace: string };
   readonly fields: Totals;
@@ -97,10 +97,10 @@ export class RateHistory {
   /**
    * Returns the local topics' points for the interval that started at `time` and has just ended.
    */
-  async pointsAt(time: number): Promise<Figures[]> {
-    const budget = new Budget(this.#parts, Infinity);
-    const points: Figures[] = [];
-    const rests = new Map<string, Figures>();
+  async pointsAt(time: number): Promise<StatisticsPoint[]> {
+    const budget = new TimeBudget(this.#parts, Infinity);
+    const points: StatisticsPoint[] = [];
+    const rests = new Map<string, StatisticsPoint>();
     for (const topic of Array.from(this.#parts.model.catalog.topics())) {
       const own = this.#pointsOf(topic, time);
       if (points.length < POINTS_MAX) points.push(...own);
@@ -116,7 +116,7 @@ export class RateHistory {
     this.#lastTime = time;
     const own = await this.pointsAt(time);
     // Each shard has a point for its part of a divided topic.
-    const sums = new Map<string, Figures>();
+    const sums = new Map<string, StatisticsPoint>();
     const others = (await this.#parts.awayPoints?.(time)) ?? [];
     for (const point of [...own, ...others]) add(sums, point);
     const points: Point[] = [...sums.values()];
@@ -129,21 +129,21 @@ export class RateHistory {
     });
   }
 
-  #pointsOf(topic: Topic, time: number): Figures[] {
+  #pointsOf(topic: Topic, time: number): StatisticsPoint[] {
     const { model, clock, namespaceName } = this.#parts;
-    const tags = { namespace: namespaceName(topic.namespaceId) ?? "", topic: tagText(topic.name) };
+    const tags = {
+      namespace: namespaceName(topic.namespaceId) ?? "",
+      topic: toTagValue(topic.name),
+    };
     // Activity from before a topic move or a non-meta shard's restart has already been recorded.
     const isOld = topic.hasArrived || model.catalog.firstGroupId !== undefined;
     if (isOld && !this.#totals.has(topic)) this.#totals.set(topic, totalsOf(topic));
     const own = { ...this.#growth(topic, totalsOf(topic)), pending: topic.pending };
     const groups = sharedGroups(model, topic).map((group) => {
-      const { waiting, retrying, out, dead, oldestDueAt, totals } = groupStanding(
-        this.#parts,
-        group,
-      );
+      const { waiting, retrying, out, dead, oldestDueAt, totals } = groupStatus(this.#parts, group);
       const age = Math.max(0, clock.now() - (oldestDueAt ?? Infinity)) / 1000;
       const fields = { ...this.#growth(group, totals), waiting, retrying, out, dead, age };
-      return { measurement: "lag", tags: { ...tags, group: tagText(group.name) }, fields, time };
+      return { measurement: "lag", tags: { ...tags, group: toTagValue(group.name) }, fields, time };
     });
     const points = [{ measurement: "topics", tags, fields: own, time }, ...groups];
     return points.filter(({ fields }) => Object.values(fields).some((value) => value !== 0));
@@ -159,11 +159,11 @@ export class RateHistory {
   }
 }
 
-function ofNamespace(point: Figures): Figures {
+function ofNamespace(point: StatisticsPoint): StatisticsPoint {
   return { ...point, tags: { namespace: point.tags.namespace } };
 }
 
-function add(points: Map<string, Figures>, point: Figures): void {
+function add(points: Map<string, StatisticsPoint>, point: StatisticsPoint): void {
   const key = JSON.stringify([point.measurement, point.tags]);
   const before = points.get(key)?.fields ?? {};
   const sums = Object.entries(point.fields).map(([name, value]) => {
@@ -181,6 +181,6 @@ function totalsOf({ partitions }: Topic): Totals {
 }
 
 /** Converts a name to a tag value, replacing the characters that line protocol cannot represent. */
-export function tagText(name: string): string {
+export function toTagValue(name: string): string {
   return name.replaceAll(/[\\\n\r]/g, "\ufffd");
 }

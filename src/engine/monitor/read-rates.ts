@@ -4,8 +4,8 @@
 import { isCronosError } from "../../base/errors.ts";
 import { serverDatabase } from "../series/state/server-database.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
-import { tagText } from "./rate-history.ts";
-import type { Viewer } from "./viewer.ts";
+import { toTagValue } from "./rate-history.ts";
+import type { MonitorViewer } from "./viewer.ts";
 
 /**
  * Each measurement's fields: `counts` accumulate over an interval, and `levels` are sampled at its
@@ -29,7 +29,7 @@ export interface RatesQuery {
 }
 
 /** One value per bin for each field. Counts are per second, and levels are the bin's maximum. */
-export type Rates = Readonly<Record<RateName, readonly number[]>> & {
+export type EventRates = Readonly<Record<RateName, readonly number[]>> & {
   /** The start of the first bin. Every bin consists of whole, completed recording intervals. */
   readonly from: number;
   readonly stepMs: number;
@@ -43,9 +43,9 @@ export interface RatesSource {
 
 export async function readRates(
   source: RatesSource,
-  viewer: Viewer,
+  viewer: MonitorViewer,
   query: RatesQuery,
-): Promise<Rates> {
+): Promise<EventRates> {
   const { intervalMs, now } = source;
   const to = Math.floor(Math.min(query.to, now) / intervalMs) * intervalMs;
   const stepMs = Math.max(1, Math.ceil((to - query.from) / query.bins / intervalMs)) * intervalMs;
@@ -59,7 +59,14 @@ export async function readRates(
         name,
         Array.from({ length: bins }, () => 0),
       );
-    const results = await ask(source, { ...query, measurement, viewer, from, to, stepMs });
+    const results = await queryMeasurement(source, {
+      ...query,
+      measurement,
+      viewer,
+      from,
+      to,
+      stepMs,
+    });
     for (const row of results.flatMap(({ tags, rows }) =>
       viewer.sees("listPartitions", tags["topic"] ?? "") ? rows : [],
     )) {
@@ -75,13 +82,13 @@ export async function readRates(
   return { from, stepMs, ...(Object.fromEntries(sums) as Record<RateName, number[]>) };
 }
 
-interface Question extends RatesQuery {
+interface MeasurementQuery extends RatesQuery {
   readonly measurement: Measurement;
-  readonly viewer: Viewer;
+  readonly viewer: MonitorViewer;
   readonly stepMs: number;
 }
 
-async function ask({ series }: RatesSource, question: Question) {
+async function queryMeasurement({ series }: RatesSource, question: MeasurementQuery) {
   const { measurement, viewer, topic, from, to, stepMs } = question;
   const { counts, levels } = recorded[measurement];
   const group = measurement === "lag" ? question.group : undefined;
@@ -97,8 +104,8 @@ async function ask({ series }: RatesSource, question: Question) {
     ` GROUP BY time(${stepMs}ms, ${to % stepMs}ms), * fill(none)`;
   const params = {
     namespace: viewer.namespace,
-    topic: tagText(topic ?? ""),
-    group: tagText(group ?? ""),
+    topic: toTagValue(topic ?? ""),
+    group: toTagValue(group ?? ""),
   };
   type Row = Readonly<Partial<Record<RateName, number | null>>> & { readonly time: number };
   return series(serverDatabase)

@@ -10,9 +10,9 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { pageLimit } from "../common/page.ts";
 import type { Schedule } from "../events/events-api.ts";
-import { Budget } from "./budget.ts";
+import { TimeBudget } from "./budget.ts";
 import type { MonitorParts } from "./budget.ts";
-import { placeIn, tokenOf } from "./page-token.ts";
+import { decodePageToken, encodePageToken } from "./page-token.ts";
 
 export const RUN_SCHEDULES_MAX = 50;
 /** The maximum number of past runs, and of planned runs, listed per schedule. */
@@ -48,12 +48,12 @@ export interface ScheduleRuns {
   readonly isCut: boolean;
 }
 
-export interface RunsQuery extends SchedulesQuery {
+export interface ScheduleRunsQuery extends SchedulesQuery {
   readonly from: number;
   readonly to: number;
 }
 
-type Place = readonly [topic: string, name: string];
+type Position = readonly [topic: string, name: string];
 
 export function listSchedules(
   parts: MonitorParts,
@@ -67,10 +67,10 @@ export function listSchedules(
   });
 }
 
-export function listRuns(
+export function listScheduleRuns(
   parts: MonitorParts,
   topics: readonly Topic[],
-  { limit = RUN_SCHEDULES_MAX, ...span }: RunsQuery,
+  { limit = RUN_SCHEDULES_MAX, ...span }: ScheduleRunsQuery,
 ): Promise<SchedulesPage<ScheduleRuns>> {
   const query = { ...span, limit: Math.min(limit, RUN_SCHEDULES_MAX) };
   return pageOf(parts, { topics, query }, (schedule, key) => {
@@ -92,7 +92,9 @@ export function mergeSchedulePages<Item extends Pick<Schedule, "topic" | "name">
   pages: readonly SchedulesPage<Item>[],
   limit: number,
 ): SchedulesPage<Item> {
-  const ends = pages.flatMap(({ next }) => (next === undefined ? [] : [placeIn(next, isPlace)]));
+  const ends = pages.flatMap(({ next }) =>
+    next === undefined ? [] : [decodePageToken(next, isPosition)],
+  );
   const [end] = ends.sort((a, b) => compare(...a, b));
   const all = pages
     .flatMap(({ schedules }) => schedules)
@@ -101,7 +103,7 @@ export function mergeSchedulePages<Item extends Pick<Schedule, "topic" | "name">
   const last = all.length > limit ? all[limit - 1] : undefined;
   const next = last === undefined ? end : [last.topic, last.name];
   const total = pages.reduce((sum, page) => sum + page.total, 0);
-  return { schedules: all.slice(0, limit), total, next: next && tokenOf(next) };
+  return { schedules: all.slice(0, limit), total, next: next && encodePageToken(next) };
 }
 
 type SomeRuns = Pick<ScheduleRuns, "runs" | "isCut">;
@@ -117,7 +119,10 @@ function runsBefore(latestFirst: Generator<Run, boolean>, from: number): SomeRun
   }
 }
 
-function plannedRuns(schedule: Schedule, { from, to }: Pick<RunsQuery, "from" | "to">): SomeRuns {
+function plannedRuns(
+  schedule: Schedule,
+  { from, to }: Pick<ScheduleRunsQuery, "from" | "to">,
+): SomeRuns {
   const { nextAt } = schedule;
   const runs: Run[] = [];
   let at = nextAt === undefined || nextAt >= from ? nextAt : nextInstant(schedule, from - 1);
@@ -141,7 +146,7 @@ async function pageOf<Item>(
 ): Promise<SchedulesPage<Item>> {
   const limit = pageLimit(search.query.limit);
   const { found, total } = await firstNames(parts, search, limit + 1);
-  const budget = new Budget(parts);
+  const budget = new TimeBudget(parts);
   const schedules: Item[] = [];
   let taken = 0;
   for (const { topic, name } of found.slice(0, limit)) {
@@ -154,7 +159,11 @@ async function pageOf<Item>(
     if (!(await budget.goOn())) break;
   }
   const last = taken < found.length ? found[taken - 1] : undefined;
-  return { schedules, total, next: last && tokenOf([last.topic.name, last.name] satisfies Place) };
+  return {
+    schedules,
+    total,
+    next: last && encodePageToken([last.topic.name, last.name] satisfies Position),
+  };
 }
 
 interface Named {
@@ -167,11 +176,11 @@ interface Named {
  * rows, which contain payloads.
  */
 async function firstNames(parts: MonitorParts, { topics, query }: Search, count: number) {
-  const after = query.after === undefined ? undefined : placeIn(query.after, isPlace);
+  const after = query.after === undefined ? undefined : decodePageToken(query.after, isPosition);
   const text = query.search?.toLowerCase() ?? "";
   const has = (name: string): boolean => text === "" || name.toLowerCase().includes(text);
   const byId = new Map(topics.map((topic) => [topic.id, { topic, hasText: has(topic.name) }]));
-  const budget = new Budget(parts, Infinity);
+  const budget = new TimeBudget(parts, Infinity);
   let found: Named[] = [];
   /** The largest of the current candidates. Names after it can be skipped. */
   let edge: Named | undefined;
@@ -197,12 +206,12 @@ function inOrder(a: Named, b: Named): number {
   return compare(a.topic.name, a.name, [b.topic.name, b.name]);
 }
 
-function compare(topic: string, name: string, [otherTopic, otherName]: Place): number {
+function compare(topic: string, name: string, [otherTopic, otherName]: Position): number {
   if (topic !== otherTopic) return topic < otherTopic ? -1 : 1;
   return Number(name > otherName) - Number(name < otherName);
 }
 
-function isPlace(value: unknown): value is Place {
+function isPosition(value: unknown): value is Position {
   const isPair = Array.isArray(value) && value.length === 2;
   return isPair && value.every((each) => typeof each === "string");
 }

@@ -6,22 +6,27 @@ import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { scanDeadSlice } from "../../models/events/monitor/dead-scan.ts";
 import type { DeadCursor, FoundLetter } from "../../models/events/monitor/dead-scan.ts";
 import type { DeadLetter } from "../events/events-api.ts";
-import { Budget } from "./budget.ts";
+import { TimeBudget } from "./budget.ts";
 import type { MonitorParts } from "./budget.ts";
-import { deadScan, requireIndexed } from "./filter.ts";
+import { deadLetterScan, requireDeadLettersIndexed } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
-import { areIntegers, placeIn, placeMaxima, tokenOf } from "./page-token.ts";
+import {
+  areBoundedIntegers,
+  decodePageToken,
+  positionMaxima,
+  encodePageToken,
+} from "./page-token.ts";
 import { PageItems } from "./search-events.ts";
-import type { Listed, PageQuery, SearchPage } from "./search-events.ts";
+import type { WithPayloadSize, PageQuery, SearchPage } from "./search-events.ts";
 
 const ERRORS_MAX = 1000;
 
-export interface DeadQuery extends Omit<EventFilter, "states">, PageQuery {
+export interface DeadLetterSearch extends Omit<EventFilter, "states">, PageQuery {
   readonly order?: "oldest" | "newest" | undefined;
 }
 
 /** A summary of a group's dead letters whose errors share a pattern. */
-export interface DeadError {
+export interface DeadLetterErrorSummary {
   readonly topic: string;
   readonly group: string;
   readonly pattern: string;
@@ -31,7 +36,7 @@ export interface DeadError {
   readonly example: string;
 }
 
-export interface DeadPage extends SearchPage<Listed<DeadLetter>> {
+export interface DeadLetterPage extends SearchPage<WithPayloadSize<DeadLetter>> {
   /** The scan position of each item. */
   readonly places: readonly DeadCursor[];
 }
@@ -39,10 +44,10 @@ export interface DeadPage extends SearchPage<Listed<DeadLetter>> {
 export async function searchDeadLetters(
   parts: MonitorParts,
   groups: readonly Group[],
-  query: DeadQuery,
-): Promise<DeadPage> {
-  requireIndexed(groups);
-  const scan = deadScan(groups, query, query.order !== "oldest");
+  query: DeadLetterSearch,
+): Promise<DeadLetterPage> {
+  requireDeadLettersIndexed(groups);
+  const scan = deadLetterScan(groups, query, query.order !== "oldest");
   const page = new PageItems<DeadLetter>(query);
   const places: DeadCursor[] = [];
   const take = (found: FoundLetter): boolean => {
@@ -51,8 +56,9 @@ export async function searchDeadLetters(
     if (!page.add(deadLetterOf(found), textBytes)) return false;
     return places.push([failed.deadAt, group.id, partition, offset]) > 0;
   };
-  const budget = new Budget(parts);
-  let cursor = query.after === undefined ? undefined : placeIn(query.after, isCursor);
+  const budget = new TimeBudget(parts);
+  let cursor =
+    query.after === undefined ? undefined : decodePageToken(query.after, isDeadLetterCursor);
   let scanned = 0;
   for (;;) {
     const slice = scanDeadSlice(parts.shard.tip, scan, { cursor, take });
@@ -61,22 +67,24 @@ export async function searchDeadLetters(
     if (slice.isOver) return { items: page.items, places, scanned, complete: true };
     const complete = page.isFull || page.hasLimit;
     if (complete || !(await budget.goOn())) {
-      return { items: page.items, places, next: tokenOf(cursor), scanned, complete };
+      return { items: page.items, places, next: encodePageToken(cursor), scanned, complete };
     }
   }
 }
 
 /** Returns the error summaries from the groups' tallies, most frequent first. */
-export function deadErrors(groups: readonly Group[]): DeadError[] {
+export function summarizeDeadLetterErrors(groups: readonly Group[]): DeadLetterErrorSummary[] {
   const errors = groups.flatMap(({ topic, name, deadTally }) => {
     return Array.from(deadTally?.sums.byPattern ?? [], ([pattern, counted]) => {
       return { topic: topic.name, group: name, pattern, ...counted };
     });
   });
-  return mostFrequent(errors);
+  return mostFrequentErrors(errors);
 }
 
-export function mostFrequent(errors: readonly DeadError[]): DeadError[] {
+export function mostFrequentErrors(
+  errors: readonly DeadLetterErrorSummary[],
+): DeadLetterErrorSummary[] {
   return errors.toSorted((a, b) => b.count - a.count || b.lastAt - a.lastAt).slice(0, ERRORS_MAX);
 }
 
@@ -87,7 +95,7 @@ export function deadLetterOf({ group, partition, offset, failed }: FoundLetter):
   return stack === undefined ? letter : { ...letter, stack };
 }
 
-export function isCursor(value: unknown): value is DeadCursor {
-  const { time, group, partition } = placeMaxima;
-  return areIntegers(value, [time, group, partition, time]);
+export function isDeadLetterCursor(value: unknown): value is DeadCursor {
+  const { time, group, partition } = positionMaxima;
+  return areBoundedIntegers(value, [time, group, partition, time]);
 }

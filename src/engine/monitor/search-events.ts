@@ -16,11 +16,16 @@ import { answerBytes, PageRoom } from "../../models/events/topics/page-size.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { pageLimit } from "../common/page.ts";
 import type { Page, StoredEvent } from "../events/events-api.ts";
-import { Budget } from "./budget.ts";
+import { TimeBudget } from "./budget.ts";
 import type { MonitorParts } from "./budget.ts";
 import { eventScan } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
-import { areIntegers, placeIn, placeMaxima, tokenOf } from "./page-token.ts";
+import {
+  areBoundedIntegers,
+  decodePageToken,
+  positionMaxima,
+  encodePageToken,
+} from "./page-token.ts";
 
 export interface PageQuery {
   readonly limit?: number | undefined;
@@ -41,18 +46,18 @@ export interface SearchPage<Item> extends Page<Item> {
 }
 
 /** An event whose payload may be truncated. `payloadBytes` is its full length. */
-export type Listed<Event> = Event & { readonly payloadBytes: number };
+export type WithPayloadSize<Event> = Event & { readonly payloadBytes: number };
 
 interface Stated extends StoredEvent {
   readonly state: EventState;
   readonly dueAt: number;
 }
 
-export type FoundEvent = Listed<Stated>;
+export type FoundEvent = WithPayloadSize<Stated>;
 
 /** Collects the items of a page up to its count and size limits. */
 export class PageItems<Event extends StoredEvent> {
-  readonly items: Listed<Event>[] = [];
+  readonly items: WithPayloadSize<Event>[] = [];
   isFull = false;
   readonly #room = new PageRoom();
   readonly #limit: number;
@@ -80,7 +85,7 @@ export class PageItems<Event extends StoredEvent> {
   }
 }
 
-type Place = readonly [topic: string, ...cursor: ScanCursor];
+type Position = readonly [topic: string, ...cursor: ScanCursor];
 
 /** Searches `topics` one at a time. They must be sorted by name. */
 export async function searchEvents(
@@ -91,8 +96,8 @@ export async function searchEvents(
   const { shard, model } = parts;
   const page = new PageItems<Stated>(query);
   const [firstTopic, ...firstCursor] =
-    query.after === undefined ? (["", 0] as const) : placeIn(query.after, isPlace);
-  const budget = new Budget(parts);
+    query.after === undefined ? (["", 0] as const) : decodePageToken(query.after, isPosition);
+  const budget = new TimeBudget(parts);
   const take = (found: Found, behind: ScanCursor): boolean => {
     const isTaken = page.add(foundEvent(found));
     if (isTaken) query.onFound?.(behind);
@@ -106,7 +111,7 @@ export async function searchEvents(
     let cursor: ScanCursor | undefined = topic.name === firstTopic ? firstCursor : [0];
     while (cursor !== undefined && model.catalog.byId(topic.id) === topic) {
       if (page.isFull || page.hasLimit || !isInTime) {
-        const next = tokenOf([topic.name, ...cursor]);
+        const next = encodePageToken([topic.name, ...cursor]);
         return { items: page.items, next, scanned, complete: page.isFull || page.hasLimit };
       }
       const known: Slice | false =
@@ -122,33 +127,33 @@ export async function searchEvents(
 }
 
 /** A position in the search of a divided topic. `rank` orders positions across shards. */
-export interface RankedPlace {
+export interface RankedPosition {
   readonly rank: string;
   readonly token: string;
 }
 
 /** The search results from one shard's partitions of a divided topic. */
-export interface PartPage extends SearchPage<FoundEvent> {
+export interface ShardSearchPage extends SearchPage<FoundEvent> {
   /** The position after each item, or undefined if the item came from the id index. */
-  readonly places: readonly RankedPlace[] | undefined;
+  readonly places: readonly RankedPosition[] | undefined;
   /** The position that `next` refers to. */
-  readonly end: RankedPlace | undefined;
+  readonly end: RankedPosition | undefined;
 }
 
-export async function searchPart(
+export async function searchLocalPartitions(
   parts: MonitorParts,
   topic: Topic,
   query: SearchQuery,
-): Promise<PartPage> {
+): Promise<ShardSearchPage> {
   const cursors: ScanCursor[] = [];
   const onFound = (cursor: ScanCursor): number => cursors.push(cursor);
   const page = await searchEvents(parts, [topic], { ...query, onFound });
   const scan = eventScan(parts.model, topic, { ...query, order: query.order ?? "oldest" });
-  const ranked = (cursor: ScanCursor): RankedPlace => {
+  const ranked = (cursor: ScanCursor): RankedPosition => {
     const rank = scan === undefined ? "" : rankOf(scan, cursor);
-    return { rank, token: tokenOf([topic.name, ...cursor]) };
+    return { rank, token: encodePageToken([topic.name, ...cursor]) };
   };
-  const [, ...next] = page.next === undefined ? [] : placeIn(page.next, isPlace);
+  const [, ...next] = page.next === undefined ? [] : decodePageToken(page.next, isPosition);
   const places = cursors.length === page.items.length ? cursors.map(ranked) : undefined;
   return { ...page, places, end: next.length === 0 ? undefined : ranked(next) };
 }
@@ -188,11 +193,11 @@ function foundEvent({ event, state }: Found): Stated {
   return { ...decodeEvent(source), state, dueAt: due };
 }
 
-function isPlace(value: unknown): value is Place {
+function isPosition(value: unknown): value is Position {
   if (!Array.isArray(value) || value.length > 3) return false;
   const [topic, walk, place] = value as readonly unknown[];
-  if (typeof topic !== "string" || !areIntegers([walk], [8])) return false;
-  const { time, partition } = placeMaxima;
+  if (typeof topic !== "string" || !areBoundedIntegers([walk], [8])) return false;
+  const { time, partition } = positionMaxima;
   if (typeof place === "string") return place.length <= 2048 && !/[^\0-\xff]/.test(place);
-  return value.length === 2 || areIntegers(place, [time, partition, time]);
+  return value.length === 2 || areBoundedIntegers(place, [time, partition, time]);
 }

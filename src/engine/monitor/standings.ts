@@ -13,9 +13,9 @@ import type { MonitorParts } from "./budget.ts";
 import { sharedGroups } from "./viewer.ts";
 
 /** The maximum number of members listed per group. `memberCount` includes all members. */
-export const MEMBERS_MAX = 100;
+export const LISTED_MEMBERS_MAX = 100;
 
-export interface MemberStanding {
+export interface MemberStatus {
   readonly id: string;
   /** The member's protocol, or "library" if it runs in the database's process. */
   readonly protocol: string;
@@ -26,7 +26,7 @@ export interface MemberStanding {
   readonly lastAckAt: number | undefined;
 }
 
-export interface GroupStanding extends Backlog {
+export interface GroupStatus extends Backlog {
   readonly topic: string;
   readonly group: string;
   /** The oldest unfinished due time in each partition that has a backlog. */
@@ -37,14 +37,14 @@ export interface GroupStanding extends Backlog {
   /** The earliest start of the next event. It is set only while the rate limit is exhausted. */
   readonly nextStartAt: number | undefined;
   readonly memberCount: number;
-  readonly members: readonly MemberStanding[];
+  readonly members: readonly MemberStatus[];
 }
 
 /**
  * A topic's status. `waiting`, `out` and `retrying` are the maximum over its groups; `dead` is the
  * sum.
  */
-export interface TopicStanding extends Backlog {
+export interface TopicStatus extends Backlog {
   readonly topic: string;
   readonly nextDueAt: number | undefined;
   /** The numbers of events published and fired since the topic was created. */
@@ -57,16 +57,16 @@ export interface TopicStanding extends Backlog {
   readonly partitionShards?: readonly number[];
 }
 
-export function groupStanding({ shard: { tip } }: MonitorParts, group: Group): GroupStanding {
+export function groupStatus({ shard: { tip } }: MonitorParts, group: Group): GroupStatus {
   const oldestDueAts: Record<number, number> = {};
   const parts = Array.from(group.partitions, ([number, at]) => {
     const backlog = partitionBacklog(tip, at);
     if (backlog.oldestDueAt !== undefined) oldestDueAts[number] = backlog.oldestDueAt;
     return backlog;
   });
-  const members: MemberStanding[] = [];
+  const members: MemberStatus[] = [];
   for (const member of group.members.values()) {
-    if (members.push(memberStanding(member)) >= MEMBERS_MAX) break;
+    if (members.push(memberStatus(member)) >= LISTED_MEMBERS_MAX) break;
   }
   return {
     topic: group.topic.name,
@@ -81,9 +81,9 @@ export function groupStanding({ shard: { tip } }: MonitorParts, group: Group): G
   };
 }
 
-export function topicStanding(parts: MonitorParts, topic: Topic): TopicStanding {
+export function topicStatus(parts: MonitorParts, topic: Topic): TopicStatus {
   const { partitions } = topic;
-  const groups = sharedGroups(parts.model, topic).map((group) => groupStanding(parts, group));
+  const groups = sharedGroups(parts.model, topic).map((group) => groupStatus(parts, group));
   const all: readonly Backlog[] =
     groups.length > 0 ? groups : [unservedBacklog(parts.shard.tip, partitions)];
   const most = (name: "waiting" | "retrying" | "out"): number => {
@@ -103,7 +103,7 @@ export function topicStanding(parts: MonitorParts, topic: Topic): TopicStanding 
   };
 }
 
-function memberStanding(member: Member): MemberStanding {
+function memberStatus(member: Member): MemberStatus {
   const { protocol = "library", address } = member.subscriber.origin ?? {};
   const { id, credits, heldEvents: out, acknowledgedAt: lastAckAt } = member;
   return { id, protocol, address, credits: Math.max(0, credits), out, lastAckAt };

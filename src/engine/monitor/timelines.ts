@@ -7,12 +7,12 @@ import { timelineOf } from "../../models/events/monitor/timeline.ts";
 import type { TopicTimeline } from "../../models/events/monitor/timeline.ts";
 import type { Partition } from "../../models/events/topics/partition.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import { Budget } from "./budget.ts";
+import { TimeBudget } from "./budget.ts";
 import type { MonitorParts, TallyReader } from "./budget.ts";
 import { sharedGroups } from "./viewer.ts";
 
 /** The time budget per request. Topics not reached within it go on the next page. */
-const ANSWER_MS_MAX = 1000;
+const REQUEST_MS_MAX = 1000;
 
 export interface Timelines {
   readonly now: number;
@@ -42,10 +42,10 @@ export class TimelineReader {
    */
   async read(topics: readonly Topic[], axis: TimeAxis, at?: number): Promise<Timelines> {
     const { shard, clock, model } = this.#parts;
-    const budget = new Budget(this.#parts, ANSWER_MS_MAX);
+    const budget = new TimeBudget(this.#parts, REQUEST_MS_MAX);
     const groups = topics.flatMap((topic) => sharedGroups(model, topic));
     const tallies = [...topics.flatMap(dueTallies), ...groups.map(deadTally)];
-    const isCounted = await this.#tallies.read(tallies, new Budget(this.#parts));
+    const isCounted = await this.#tallies.read(tallies, new TimeBudget(this.#parts));
     const now = at ?? clock.now();
     const edges = binEdges(axis, now);
     const read: Timelines["topics"][number][] = [];

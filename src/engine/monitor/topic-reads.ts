@@ -12,86 +12,90 @@ import type { TimedNote } from "../../models/events/topics/note.ts";
 import { scheduleKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Schedule } from "../events/events-api.ts";
-import { Budget, TallyReader } from "./budget.ts";
-import { groupsOf } from "./filter.ts";
+import { TimeBudget, TallyReader } from "./budget.ts";
+import { matchingGroups } from "./filter.ts";
 import type { EventFilter } from "./filter.ts";
 import { storeTaskProgress } from "./bulk-task-progress.ts";
 import { nextTaskStep } from "./bulk-task-step.ts";
 import type { BulkTaskStep, BulkTaskStepParts } from "./bulk-task-step.ts";
 import type { BulkTaskRow } from "./bulk-task.ts";
-import type { Figures, RateHistory } from "./rate-history.ts";
-import { listRuns, listSchedules, withLastRun } from "./schedule-lists.ts";
+import type { StatisticsPoint, RateHistory } from "./rate-history.ts";
+import { listScheduleRuns, listSchedules, withLastRun } from "./schedule-lists.ts";
 import type {
   ListedSchedule,
-  RunsQuery,
+  ScheduleRunsQuery,
   ScheduleRuns,
   SchedulesPage,
   SchedulesQuery,
 } from "./schedule-lists.ts";
-import { deadErrors, searchDeadLetters } from "./search-dead-letters.ts";
-import type { DeadError, DeadPage, DeadQuery } from "./search-dead-letters.ts";
-import { searchEvents, searchPart } from "./search-events.ts";
-import type { FoundEvent, PartPage, SearchPage, SearchQuery } from "./search-events.ts";
-import { groupStanding, topicStanding } from "./standings.ts";
-import type { GroupStanding, TopicStanding } from "./standings.ts";
+import { summarizeDeadLetterErrors, searchDeadLetters } from "./search-dead-letters.ts";
+import type {
+  DeadLetterErrorSummary,
+  DeadLetterPage,
+  DeadLetterSearch,
+} from "./search-dead-letters.ts";
+import { searchEvents, searchLocalPartitions } from "./search-events.ts";
+import type { FoundEvent, ShardSearchPage, SearchPage, SearchQuery } from "./search-events.ts";
+import { groupStatus, topicStatus } from "./standings.ts";
+import type { GroupStatus, TopicStatus } from "./standings.ts";
 import { TimelineReader } from "./timelines.ts";
 import type { Timelines } from "./timelines.ts";
 import { sharedGroups } from "./viewer.ts";
 
 const HISTORY_NOTES_MAX = 200;
 
-export type Ids = readonly number[];
+export type TopicIds = readonly number[];
 type GroupFilter = Pick<EventFilter, "topic" | "group">;
 
-export interface GroupPlace {
+export interface GroupRef {
   readonly topicId: number;
   readonly group: string;
 }
 
-export type ScheduleOf = readonly [topicId: number, schedule: Schedule];
+export type TopicSchedule = readonly [topicId: number, schedule: Schedule];
 
-export interface EventLife {
+export interface EventDetails {
   /** The event's current state, or undefined if it was cancelled or removed by retention. */
   readonly whereabouts: EventWhereabouts | undefined;
   /** The event's history entries, oldest first. */
   readonly history: readonly TimedNote[];
 }
 
-export interface DeadErrors {
-  readonly errors: readonly DeadError[];
+export interface DeadLetterErrors {
+  readonly errors: readonly DeadLetterErrorSummary[];
   readonly complete: boolean;
 }
 
 /** The monitor's reads of topics. Lists of topic ids must be sorted by topic name. */
 export interface TopicReads {
-  topics(ids: Ids): Promise<readonly (TopicStanding | undefined)[]>;
-  groups(places: readonly GroupPlace[]): Promise<readonly (GroupStanding | undefined)[]>;
-  timeline(ids: Ids, axis: TimeAxis, now?: number): Promise<Timelines>;
-  search(ids: Ids, query: SearchQuery): Promise<SearchPage<FoundEvent>>;
-  life(topicId: number, id: string): Promise<EventLife | undefined>;
-  deadLetters(ids: Ids, query: DeadQuery): Promise<DeadPage>;
-  deadErrors(ids: Ids, filter: GroupFilter): Promise<DeadErrors>;
-  schedules(ids: Ids, query: SchedulesQuery): Promise<SchedulesPage<ListedSchedule>>;
-  runs(ids: Ids, query: RunsQuery): Promise<SchedulesPage<ScheduleRuns>>;
-  withLastRuns(schedules: readonly ScheduleOf[]): Promise<readonly ListedSchedule[]>;
+  topics(ids: TopicIds): Promise<readonly (TopicStatus | undefined)[]>;
+  groups(places: readonly GroupRef[]): Promise<readonly (GroupStatus | undefined)[]>;
+  timeline(ids: TopicIds, axis: TimeAxis, now?: number): Promise<Timelines>;
+  search(ids: TopicIds, query: SearchQuery): Promise<SearchPage<FoundEvent>>;
+  life(topicId: number, id: string): Promise<EventDetails | undefined>;
+  deadLetters(ids: TopicIds, query: DeadLetterSearch): Promise<DeadLetterPage>;
+  deadErrors(ids: TopicIds, filter: GroupFilter): Promise<DeadLetterErrors>;
+  schedules(ids: TopicIds, query: SchedulesQuery): Promise<SchedulesPage<ListedSchedule>>;
+  runs(ids: TopicIds, query: ScheduleRunsQuery): Promise<SchedulesPage<ScheduleRuns>>;
+  withLastRuns(schedules: readonly TopicSchedule[]): Promise<readonly ListedSchedule[]>;
   /** Throws NOT_FOUND if the filter names a topic and a group that the topic does not have. */
-  checkGroup(ids: Ids, filter: GroupFilter): Promise<void>;
+  checkGroup(ids: TopicIds, filter: GroupFilter): Promise<void>;
   /** Reports the topic's events as they fire and settle. Returns a function that stops watching. */
   watch(topicId: number, watcher: Watcher): () => void;
 }
 
 /** The calls that the monitor's background work makes to other shards. */
-export interface AwayReads {
+export interface RemoteMonitorCalls {
   /**
    * Runs a task step on the topic's shard and resolves once it is durable. Returns undefined if the
    * topic is local.
    */
   step(task: BulkTaskRow): Promise<Omit<BulkTaskStep, "change">> | undefined;
   /** Fetches the other shards' statistics for an interval. See RateHistory. */
-  points(time: number): Promise<readonly Figures[]>;
+  points(time: number): Promise<readonly StatisticsPoint[]>;
 }
 
-export class OwnReads implements TopicReads {
+export class LocalTopicReads implements TopicReads {
   readonly #parts: BulkTaskStepParts;
   readonly #rates: RateHistory;
   readonly #tallies: TallyReader;
@@ -105,35 +109,35 @@ export class OwnReads implements TopicReads {
     parts.shard.attach(this.#timelines);
   }
 
-  topics(ids: Ids) {
-    return readEach(this.#parts, ids, (id) => {
+  topics(ids: TopicIds) {
+    return mapInSlices(this.#parts, ids, (id) => {
       const [topic] = this.#find([id]);
-      return topic && topicStanding(this.#parts, topic);
+      return topic && topicStatus(this.#parts, topic);
     });
   }
 
-  groups(places: readonly GroupPlace[]) {
-    return readEach(this.#parts, places, ({ topicId, group: name }) => {
+  groups(places: readonly GroupRef[]) {
+    return mapInSlices(this.#parts, places, ({ topicId, group: name }) => {
       const [topic] = this.#find([topicId]);
       const group = topic && this.#parts.model.groups.of(topic).get(name);
-      return group && groupStanding(this.#parts, group);
+      return group && groupStatus(this.#parts, group);
     });
   }
 
-  timeline(ids: Ids, axis: TimeAxis, now?: number) {
+  timeline(ids: TopicIds, axis: TimeAxis, now?: number) {
     return this.#timelines.read(this.#find(ids), axis, now);
   }
 
-  async search(ids: Ids, query: SearchQuery) {
+  async search(ids: TopicIds, query: SearchQuery) {
     await this.checkGroup(ids, query);
     return searchEvents(this.#parts, this.#find(ids), query);
   }
 
   /** Searches the local partitions of a divided topic. */
-  async searchPart(topicId: number, query: SearchQuery): Promise<PartPage | undefined> {
+  async searchPart(topicId: number, query: SearchQuery): Promise<ShardSearchPage | undefined> {
     await this.checkGroup([topicId], query);
     const [topic] = this.#find([topicId]);
-    return topic && searchPart(this.#parts, topic, query);
+    return topic && searchLocalPartitions(this.#parts, topic, query);
   }
 
   async life(topicId: number, id: string) {
@@ -154,35 +158,35 @@ export class OwnReads implements TopicReads {
     return { whereabouts: found, history: notes.sort((a, b) => a.time - b.time) };
   }
 
-  async deadLetters(ids: Ids, query: DeadQuery) {
-    const groups = groupsOf(this.#parts.model, this.#find(ids), query);
+  async deadLetters(ids: TopicIds, query: DeadLetterSearch) {
+    const groups = matchingGroups(this.#parts.model, this.#find(ids), query);
     return searchDeadLetters(this.#parts, groups, query);
   }
 
-  async deadErrors(ids: Ids, filter: GroupFilter) {
-    const groups = groupsOf(this.#parts.model, this.#find(ids), filter);
+  async deadErrors(ids: TopicIds, filter: GroupFilter) {
+    const groups = matchingGroups(this.#parts.model, this.#find(ids), filter);
     const dying = groups.filter(({ deadLetters }) => deadLetters > 0);
-    const isCounted = await this.#tallies.read(dying.map(deadTally), new Budget(this.#parts));
+    const isCounted = await this.#tallies.read(dying.map(deadTally), new TimeBudget(this.#parts));
     const complete = isCounted && dying.every(({ isIndexed }) => isIndexed);
-    return { errors: deadErrors(dying), complete };
+    return { errors: summarizeDeadLetterErrors(dying), complete };
   }
 
-  schedules(ids: Ids, query: SchedulesQuery) {
+  schedules(ids: TopicIds, query: SchedulesQuery) {
     return listSchedules(this.#parts, this.#find(ids), query);
   }
 
-  runs(ids: Ids, query: RunsQuery) {
-    return listRuns(this.#parts, this.#find(ids), query);
+  runs(ids: TopicIds, query: ScheduleRunsQuery) {
+    return listScheduleRuns(this.#parts, this.#find(ids), query);
   }
 
-  withLastRuns(schedules: readonly ScheduleOf[]) {
-    return readEach(this.#parts, schedules, ([topicId, schedule]) => {
+  withLastRuns(schedules: readonly TopicSchedule[]) {
+    return mapInSlices(this.#parts, schedules, ([topicId, schedule]) => {
       return withLastRun(this.#parts.shard.tip, schedule, scheduleKey(topicId, schedule.name));
     });
   }
 
-  async checkGroup(ids: Ids, filter: GroupFilter): Promise<void> {
-    if (filter.topic !== undefined) groupsOf(this.#parts.model, this.#find(ids), filter);
+  async checkGroup(ids: TopicIds, filter: GroupFilter): Promise<void> {
+    if (filter.topic !== undefined) matchingGroups(this.#parts.model, this.#find(ids), filter);
   }
 
   watch(topicId: number, watcher: Watcher): () => void {
@@ -204,22 +208,22 @@ export class OwnReads implements TopicReads {
     return { row, count };
   }
 
-  points(time: number): Promise<readonly Figures[]> {
+  points(time: number): Promise<readonly StatisticsPoint[]> {
     return this.#rates.pointsAt(time);
   }
 
-  #find(ids: Ids): Topic[] {
+  #find(ids: TopicIds): Topic[] {
     return ids.flatMap((id) => this.#parts.model.catalog.byId(id) ?? []);
   }
 }
 
 /** Maps `read` over the items, yielding to the event loop between time slices. */
-export async function readEach<Item, Result>(
+export async function mapInSlices<Item, Result>(
   parts: Pick<BulkTaskStepParts, "shard" | "clock" | "model">,
   items: readonly Item[],
   read: (item: Item) => Result,
 ): Promise<Result[]> {
-  const budget = new Budget(parts, Infinity);
+  const budget = new TimeBudget(parts, Infinity);
   const results: Result[] = [];
   for (const item of items) {
     results.push(read(item));

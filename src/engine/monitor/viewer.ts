@@ -10,13 +10,13 @@ import type { AccessRequest } from "../auth/access-request.ts";
 import type { Access } from "../auth/access.ts";
 import { eventOperations } from "../operations/event-operations.ts";
 import { requireAccess } from "../auth/request-auth.ts";
-import { firstDenial, gate } from "../operations/gate.ts";
-import { binary } from "../auth/binary.ts";
-import { showsPayloads } from "../operations/payload-rights.ts";
+import { firstDenial, authorizeOperation } from "../operations/gate.ts";
+import { toBinaryString } from "../auth/binary.ts";
+import { maySeePayloads } from "../operations/payload-rights.ts";
 import type { Account } from "../auth/users.ts";
 import type { EventsApi } from "../events/events-api.ts";
 
-export interface ViewerParts {
+export interface MonitorViewerParts {
   readonly model: EventsModel;
   readonly namespace: string;
   /** Returns the namespace's id, or throws NOT_FOUND. */
@@ -38,10 +38,10 @@ function argumentsOf(name: keyof EventsApi, topic: string | undefined): unknown[
   return [byName.has(name) ? topic : { topic }];
 }
 
-export class Viewer {
-  readonly #parts: ViewerParts;
+export class MonitorViewer {
+  readonly #parts: MonitorViewerParts;
 
-  constructor(parts: ViewerParts) {
+  constructor(parts: MonitorViewerParts) {
     this.#parts = parts;
   }
 
@@ -74,7 +74,7 @@ export class Viewer {
   /** Throws PERMISSION_DENIED unless the operation is allowed, on the topic if one is named. */
   require(name: keyof EventsApi, topic?: string): void {
     const { account, namespace } = this.#parts;
-    gate({ account, namespace }, eventOperations[name], argumentsOf(name, topic));
+    authorizeOperation({ account, namespace }, eventOperations[name], argumentsOf(name, topic));
   }
 
   /** Whether the operation is allowed on the topic. */
@@ -89,12 +89,12 @@ export class Viewer {
   sees(name: keyof EventsApi, topic: string): boolean {
     const { account } = this.#parts;
     const { rule } = eventOperations[name];
-    return account === undefined || account.access.mayShow(binary(topic), rule);
+    return account === undefined || account.access.mayShow(toBinaryString(topic), rule);
   }
 
   /** Whether the payloads of the topic are shown in searches. */
   seesPayloads(topic: string): boolean {
-    return this.access === undefined || showsPayloads(this.access, "replay", topic);
+    return this.access === undefined || maySeePayloads(this.access, "replay", topic);
   }
 
   find(name: string): Topic | undefined {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { closeToOthers } from "./close-to-others.ts";
+import { removeWorldAccess } from "./close-to-others.ts";
 
 /** A fake disk with these files, all of which are world-readable. */
 function diskOf(folders: Readonly<Record<string, readonly string[]>>, refusal?: Error) {
@@ -18,9 +18,9 @@ function diskOf(folders: Readonly<Record<string, readonly string[]>>, refusal?: 
 
 const ours = { "d/records": ["end", "1.segment"], "d/store": ["base.mdb", "runs"] };
 
-test("closeToOthers() restricts only the database's own files", async () => {
+test("removeWorldAccess() restricts only the database's own files", async () => {
   const disk = diskOf({ ...ours, d: ["LOCK", "records", "store"], "d/store/runs": ["1.run"] });
-  await closeToOthers(disk, "d", assert.fail);
+  await removeWorldAccess(disk, "d", assert.fail);
   assert.deepEqual(disk.closed.filter((path) => path !== "d/log").toSorted(), [
     "d",
     "d/LOCK",
@@ -33,15 +33,15 @@ test("closeToOthers() restricts only the database's own files", async () => {
     "d/store/runs/1.run",
   ]);
   const home = diskOf({ ...ours, d: ["letters", "records", "store"] });
-  await closeToOthers(home, "d", assert.fail);
+  await removeWorldAccess(home, "d", assert.fail);
   assert.ok(home.closed.includes("d/records"));
   assert.ok(!home.closed.includes("d") && !home.closed.includes("d/letters"));
 });
 
-test("closeToOthers() warns once and continues if it cannot change permissions", async () => {
+test("removeWorldAccess() warns once and continues if it cannot change permissions", async () => {
   const warnings: string[] = [];
   const disk = diskOf({ ...ours, d: ["records", "store"] }, new Error("EPERM: not permitted"));
-  await closeToOthers(disk, "d", (text) => warnings.push(text));
+  await removeWorldAccess(disk, "d", (text) => warnings.push(text));
   assert.equal(warnings.length, 1);
   assert.match(warnings[0] ?? "", /^Other accounts .* access to d, .*EPERM.*chmod -R o-rwx/);
 });

@@ -14,7 +14,7 @@ function isOurs(name: string): boolean {
 }
 
 /** Removes world access from the database's files in `path`. Logs one warning if that fails. */
-export async function closeToOthers(
+export async function removeWorldAccess(
   disk: Pick<Disk, "list" | "takeFromOthers">,
   path: string,
   warn: (message: string) => void,

@@ -9,14 +9,14 @@ import type { Clock } from "../../ports/clock.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { StorageDamage } from "../../store/name-damage.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
-import { RareWarnings } from "../common/rare-warnings.ts";
-import { nameRow } from "./row-names.ts";
+import { ThrottledWarnings } from "../common/rare-warnings.ts";
+import { describeRowInView } from "./row-names.ts";
 
 export class DamageReports {
   /** The view used to look up names. It is set once the base tree is open. */
   view: ReadView | undefined;
   readonly #metrics: EngineMetrics;
-  readonly #warnings: RareWarnings;
+  readonly #warnings: ThrottledWarnings;
   readonly #warn: (message: string) => void;
   /** The warnings buffered during startup, or undefined after startup. */
   #early: string[] | undefined = [];
@@ -29,31 +29,31 @@ export class DamageReports {
     this.#metrics = parts.metrics;
     this.#warn = parts.warn;
     const warn = (message: string): void => {
-      if (this.#early === undefined) this.#tell(message, true);
+      if (this.#early === undefined) this.#log(message, true);
       else this.#early.push(message);
     };
-    this.#warnings = new RareWarnings({ clock: parts.clock, warn });
+    this.#warnings = new ThrottledWarnings({ clock: parts.clock, warn });
   }
 
   /** Logs the buffered warnings. Call this when startup has succeeded or failed. */
   startEnded({ isOpen }: { readonly isOpen: boolean }): void {
     const early = this.#early ?? [];
     this.#early = undefined;
-    for (const message of early) this.#tell(message, isOpen);
+    for (const message of early) this.#log(message, isOpen);
   }
 
   /** Reports a damaged row and returns its description. This implements DamageNamer. */
   readonly name = (damage: StorageDamage): string | undefined => {
     const { view } = this;
     const { file, key, problem } = damage;
-    const name = view === undefined || key === undefined ? undefined : nameRow(view, key);
+    const name = view === undefined || key === undefined ? undefined : describeRowInView(view, key);
     const what = name === undefined ? file : `${name} in ${file}`;
     this.#metrics.count("damagedReads");
     this.#warnings.tell("damage", `Cannot read ${what}: ${problem}`);
     return name;
   };
 
-  #tell(message: string, isOpen: boolean): void {
+  #log(message: string, isOpen: boolean): void {
     const rest = isOpen ? "All other data is usable. " : "";
     const way = "`cronosdb repair` restores it from the log or removes it";
     this.#warn(`${message}. ${rest}${way}, when the database is stopped`);

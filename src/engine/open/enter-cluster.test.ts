@@ -12,7 +12,7 @@ import { openReplica } from "../../shard/replica.ts";
 import { replay } from "../../shard/replay.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { enterCluster } from "./enter-cluster.ts";
-import { detachNode, settleRows } from "./leave-cluster.ts";
+import { detachNode, recordCleanShutdown } from "./leave-cluster.ts";
 
 const memtableBytesMax = 10_000;
 
@@ -55,7 +55,10 @@ class Cluster {
       replay(log, replica, async () => true),
     );
     const connection = { log: stream, logMadeAt: "today" };
-    await untilSettled(clock, settleRows({ disk, clock, path: "data" }, replica, connection));
+    await untilSettled(
+      clock,
+      recordCleanShutdown({ disk, clock, path: "data" }, replica, connection),
+    );
   }
 }
 

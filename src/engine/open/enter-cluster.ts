@@ -30,13 +30,13 @@ import { openReplica } from "../../shard/replica.ts";
 import { replay } from "../../shard/replay.ts";
 import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { databaseId } from "../common/database-id.ts";
-import { readIdentity } from "../layout/rows.ts";
+import { readShardIdentity } from "../layout/rows.ts";
 
 /** How long to retry reading the lease, since NATS may be electing a leader for its stream. */
-const LOOK_MS_MAX = 30_000;
-const LOOK_AGAIN_MS = 250;
+const LEASE_TIMEOUT_MS = 30_000;
+const LEASE_RETRY_MS = 250;
 
-export interface EnterOptions extends Omit<MoveLogOptions, "own" | "stream"> {
+export interface EnterClusterOptions extends Omit<MoveLogOptions, "own" | "stream"> {
   readonly disk: Disk;
   readonly base: BaseTree;
   readonly memtableBytesMax: number;
@@ -51,14 +51,14 @@ export interface EnterOptions extends Omit<MoveLogOptions, "own" | "stream"> {
  * The caller must hold the lock on `path`. Throws INVALID_ARGUMENT if the directory contains a
  * different database than the cluster.
  */
-export async function enterCluster(path: string, options: EnterOptions): Promise<void> {
+export async function enterCluster(path: string, options: EnterClusterOptions): Promise<void> {
   const { disk, base, logMadeAt, info } = options;
   const file = nodeFile(disk, path);
   if ((await findLogDirectory(disk, path)) === undefined) {
     const before = await file.read();
     const isOtherLog = before !== undefined && !isSameLog(before.log, logMadeAt);
     if (base.appliedIndex > 0 && (isOtherLog || (await isOtherDatabase(options)))) {
-      throw otherLog(path, options.log.name);
+      throw otherLogError(path, options.log.name);
     }
     if (base.appliedIndex > 0 && before === undefined) await refuseWithoutLog(disk, path);
     await completeHistory(path, before?.stopped, options);
@@ -79,7 +79,7 @@ export async function enterCluster(path: string, options: EnterOptions): Promise
 /** Returns the database id stored in a shard, or undefined if it is missing or unreadable. */
 export function databaseIdOf(rows: ReadView, shard: number): string | undefined {
   try {
-    return shard === META_SHARD ? databaseId(rows) : readIdentity(rows)?.database;
+    return shard === META_SHARD ? databaseId(rows) : readShardIdentity(rows)?.database;
   } catch {
     // A damaged row must not prevent lease renewal. Code that needs the row reports the error.
     return undefined;
@@ -87,11 +87,11 @@ export function databaseIdOf(rows: ReadView, shard: number): string | undefined 
 }
 
 /** Compares database ids, because two clusters' streams can have the same creation time. */
-async function isOtherDatabase(options: EnterOptions): Promise<boolean> {
+async function isOtherDatabase(options: EnterClusterOptions): Promise<boolean> {
   const own = options.databaseId?.();
   if (own === undefined) return false;
   const lease = new LeaderLease({ ...options, stream: options.leases });
-  const rule = { firstMs: LOOK_AGAIN_MS, forMs: LOOK_MS_MAX, isTransient: isPassing };
+  const rule = { firstMs: LEASE_RETRY_MS, forMs: LEASE_TIMEOUT_MS, isTransient: isPassing };
   await retry(options.clock, rule, () => lease.look());
   return (lease.claim.database ?? own) !== own;
 }
@@ -102,7 +102,7 @@ async function isOtherDatabase(options: EnterOptions): Promise<boolean> {
 async function completeHistory(
   path: string,
   stopped: ShutdownPosition | undefined,
-  { disk, base }: EnterOptions,
+  { disk, base }: EnterClusterOptions,
 ): Promise<void> {
   const file = historyFile(disk, path);
   if (((await file.read())?.index ?? 0) >= base.appliedIndex) return;
@@ -124,7 +124,7 @@ async function refuseWithoutLog(disk: Disk, path: string): Promise<void> {
 }
 
 /** Flushes the local log to the base tree and copies it to the stream. Returns its last index. */
-async function moveOwnLog(path: string, options: EnterOptions): Promise<number> {
+async function moveOwnLog(path: string, options: EnterClusterOptions): Promise<number> {
   const { disk, base, memtableBytesMax, log: stream, info } = options;
   const directory = await openLogDirectory(disk, path);
   const own = await openSegmentLog(directory, options);
@@ -144,7 +144,7 @@ async function moveOwnLog(path: string, options: EnterOptions): Promise<number> 
   }
 }
 
-function otherLog(path: string, stream: string): CronosError {
+function otherLogError(path: string, stream: string): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `Directory ${path} belongs to another log than stream ${stream}. Check --cluster and ` +

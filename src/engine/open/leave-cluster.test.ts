@@ -11,9 +11,9 @@ import type { Log } from "../../log/log.ts";
 import { openReplica } from "../../shard/replica.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
-import { detachNode, settleRows } from "./leave-cluster.ts";
+import { detachNode, recordCleanShutdown } from "./leave-cluster.ts";
 import type { DetachOptions } from "./leave-cluster.ts";
-import { withRuns } from "./open-file-tree.ts";
+import { withRunFiles } from "./open-file-tree.ts";
 
 /** Sets up a node and its cluster's log, and captures the messages from detaching it. */
 class World {
@@ -60,7 +60,7 @@ class World {
 }
 
 function openStore({ disk, storage }: SimulatedNode): Promise<BaseTree> {
-  return withRuns(openMemoryTree(storage), { disk, directory: "data/store", warn: () => {} });
+  return withRunFiles(openMemoryTree(storage), { disk, directory: "data/store", warn: () => {} });
 }
 
 async function stoppedAt(world: World, index: number): Promise<void> {
@@ -69,7 +69,7 @@ async function stoppedAt(world: World, index: number): Promise<void> {
   const replica = openReplica(await openStore(node), 10_000);
   replica.index = logIndex(index);
   const place = { disk: node.disk, clock: node.clock, path: "data" };
-  await untilSettled(node.clock, settleRows(place, replica, connection));
+  await untilSettled(node.clock, recordCleanShutdown(place, replica, connection));
 }
 
 test("detachNode() continues where the node stopped, and reports missing records", async () => {

@@ -29,14 +29,14 @@ import { Follower } from "../../shard/follower.ts";
 import { openReplica } from "../../shard/replica.ts";
 import type { Replica } from "../../shard/replica.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
-import { inDirectory } from "../common/data-directory.ts";
-import { storedShards } from "../layout/rows.ts";
+import { explainDirectoryErrors } from "../common/data-directory.ts";
+import { storedShardCount } from "../layout/rows.ts";
 
 /** How long a stopping node waits to learn its position in the log. */
-const ASK_MS = 3_000;
+const POSITION_TIMEOUT_MS = 3_000;
 
 type LogConnection = Pick<NodeConnection, "log" | "logMadeAt">;
-export type OwnConnection = LogConnection & Pick<NodeConnection, "close">;
+export type DetachConnection = LogConnection & Pick<NodeConnection, "close">;
 
 export interface NodeDirectory {
   readonly disk: Disk;
@@ -45,7 +45,7 @@ export interface NodeDirectory {
 }
 
 /** Performs the last step of a clean shutdown: flushes all rows and records the log position. */
-export async function settleRows(
+export async function recordCleanShutdown(
   { disk, clock, path }: NodeDirectory,
   replica: Replica,
   connection: LogConnection,
@@ -73,7 +73,7 @@ async function whereStopped(
   index: number,
 ): Promise<ShutdownPosition> {
   const asked = positionInStream(log, clock, logIndex(index));
-  const found = await within(clock, ASK_MS, asked).catch(() => undefined);
+  const found = await within(clock, POSITION_TIMEOUT_MS, asked).catch(() => undefined);
   // Log time must never decrease, and the current time is the only known upper bound.
   const unknown = { index, chain: 0, time: clock.now(), epoch: epoch(0) };
   return { position: found?.position ?? unknown, newest: found?.newest };
@@ -84,7 +84,7 @@ export interface DetachOptions extends Omit<NodeDirectory, "path"> {
   readonly memtableBytesMax: number;
   readonly openStore: (directory: string) => Promise<BaseTree>;
   /** Connects to the cluster to read newer records. If omitted, only local data is used. */
-  readonly connect?: (() => Promise<OwnConnection>) | undefined;
+  readonly connect?: (() => Promise<DetachConnection>) | undefined;
   readonly info: (message: string) => void;
   readonly warn: (message: string) => void;
 }
@@ -97,16 +97,17 @@ export async function detachNode(path: string, options: DetachOptions): Promise<
   const { disk, warn, openStore } = options;
   const file = nodeFile(disk, path);
   if (!(await disk.exists(`${path}/node`))) return;
-  const unlock = await inDirectory(path, disk.lockDirectory(path, warn));
+  const unlock = await explainDirectoryErrors(path, disk.lockDirectory(path, warn));
   try {
     const state = await file.read();
     if (state !== undefined && (await findLogDirectory(disk, path)) === undefined) {
-      if ((await copyProgressFile(disk, path).read()) !== undefined) throw notWhole(path);
+      if ((await copyProgressFile(disk, path).read()) !== undefined)
+        throw incompleteCopyError(path);
       const base = await openStore(`${path}/store`);
       try {
         const stopped = await lastPosition(path, { ...options, base, state });
-        if (storedShards(base) > 1) throw lacksShard(path, 1);
-        await beginOwnLog(path, stopped, options);
+        if (storedShardCount(base) > 1) throw missingShardError(path, 1);
+        await beginLocalLog(path, stopped, options);
       } finally {
         await base.close();
       }
@@ -118,7 +119,7 @@ export async function detachNode(path: string, options: DetachOptions): Promise<
 }
 
 /** Starts a local log. After this the directory is standalone, even if its file `node` remains. */
-export async function beginOwnLog(
+export async function beginLocalLog(
   path: string,
   { position, newest }: ShutdownPosition,
   { disk, random, info, warn }: Pick<DetachOptions, "disk" | "random" | "info" | "warn">,
@@ -160,12 +161,12 @@ async function catchUp(
   { base, state, disk, clock, memtableBytesMax }: Found,
   { log: stream, logMadeAt }: LogConnection,
 ): Promise<ShutdownPosition> {
-  if (!isSameLog(logMadeAt, state.log)) throw otherLog(path);
+  if (!isSameLog(logMadeAt, state.log)) throw otherLogError(path);
   const { newest } = await positionInStream(stream, clock, base.appliedIndex);
   return applyLog(path, newest, { base, stream, disk, clock, memtableBytesMax });
 }
 
-export interface ApplyParts extends Pick<DetachOptions, "disk" | "clock" | "memtableBytesMax"> {
+export interface ApplyLogParts extends Pick<DetachOptions, "disk" | "clock" | "memtableBytesMax"> {
   readonly base: BaseTree;
   readonly stream: LogConnection["log"];
   /** Wraps every wait for the NATS servers, so that the caller can impose a timeout. */
@@ -176,7 +177,7 @@ export interface ApplyParts extends Pick<DetachOptions, "disk" | "clock" | "memt
 export async function applyLog(
   path: string,
   to: number,
-  parts: ApplyParts,
+  parts: ApplyLogParts,
 ): Promise<ShutdownPosition> {
   const { base, stream, clock, memtableBytesMax, inTime = (answer) => answer } = parts;
   const replica = openReplica(base, memtableBytesMax);
@@ -192,8 +193,8 @@ export async function applyLog(
       }
     }
   } catch (error) {
-    if (hasDiverged(error)) throw forked(path, error);
-    throw isCronosError(error, "OUT_OF_RANGE") ? tooOld(path, error) : error;
+    if (hasDiverged(error)) throw divergedError(path, error);
+    throw isCronosError(error, "OUT_OF_RANGE") ? nodeTooOldError(path, error) : error;
   } finally {
     source.close();
     await follower.close();
@@ -211,7 +212,7 @@ function missingText(path: string, index: number, newest: number | undefined): s
   return `${missing}. To recover them, restore a backup of the cluster, or detach another node`;
 }
 
-function forked(path: string, cause: CronosError): CronosError {
+function divergedError(path: string, cause: CronosError): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `Node in ${path} has records that the NATS servers have lost, so their log does not continue ` +
@@ -220,7 +221,7 @@ function forked(path: string, cause: CronosError): CronosError {
   );
 }
 
-export function lacksShard(path: string, shard: number): CronosError {
+export function missingShardError(path: string, shard: number): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `Node in ${path} has no copy of shard ${shard}. Start it with --cluster and --processes ` +
@@ -230,7 +231,7 @@ export function lacksShard(path: string, shard: number): CronosError {
   );
 }
 
-export function notWhole(path: string): CronosError {
+export function incompleteCopyError(path: string): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `Node in ${path} was still copying rows from another node: detach that node instead`,
@@ -238,7 +239,7 @@ export function notWhole(path: string): CronosError {
   );
 }
 
-export function otherLog(path: string): CronosError {
+export function otherLogError(path: string): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `The log on these servers does not belong to the node in ${path}: omit --cluster`,
@@ -246,7 +247,7 @@ export function otherLog(path: string): CronosError {
   );
 }
 
-export function tooOld(path: string, cause?: unknown): CronosError {
+export function nodeTooOldError(path: string, cause?: unknown): CronosError {
   return new CronosError(
     "INVALID_ARGUMENT",
     `The log of the cluster does not reach back to what is in ${path}. Start the node with ` +

@@ -4,7 +4,7 @@ import type { OpenOptions } from "./open.ts";
 import { defaultEngineSettings, fsyncModes } from "../common/settings.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import {
-  anything,
+  anyValue,
   checkShape,
   fields,
   func,
@@ -36,7 +36,7 @@ const listen = fields<ListenOptions>({
   resp: address,
   mongo: address,
   // listenConfig() checks the password, because its error message does not include the value.
-  password: anything,
+  password: anyValue,
   insecure: optional({ expected: "true or false", accepts: (value) => typeof value === "boolean" }),
 });
 
@@ -52,7 +52,7 @@ const options = optional(
   }),
 );
 
-export function checkOpen(path: unknown, given: unknown): void {
+export function checkOpenArguments(path: unknown, given: unknown): void {
   checkShape(text, path, "open() path");
   checkShape(options, given, "open() options");
 }

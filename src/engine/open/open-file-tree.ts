@@ -24,7 +24,7 @@ const rules = [
   { prefix: "Sw", bytes: 6 },
 ];
 
-export interface TreeReports {
+export interface TreeReporters {
   readonly warn: (message: string) => void;
   /** Names a damaged row when one is read. */
   readonly nameDamage?: DamageNamer | undefined;
@@ -34,30 +34,30 @@ export interface TreeReports {
 export async function openFileTree(
   disk: Disk,
   directory: string,
-  { warn, nameDamage }: TreeReports,
+  { warn, nameDamage }: TreeReporters,
 ): Promise<BaseTree> {
   // The module is loaded lazily, so that simulations do not need the native library.
   const { openLmdbTree } = await import("../../store/lmdb/lmdb-tree.ts");
   await disk.makeDirectory(directory);
   const main = openLmdbTree(directory, { nameDamage });
   try {
-    return await withRuns(main, { disk, directory, warn, nameDamage });
+    return await withRunFiles(main, { disk, directory, warn, nameDamage });
   } catch (error) {
     await main.close();
     throw error;
   }
 }
 
-export interface RunsPlace extends TreeReports {
+export interface RunFilesOptions extends TreeReporters {
   readonly disk: Disk;
   /** The store's directory. The run files are in its runs/ subdirectory. */
   readonly directory: string;
 }
 
 /** Returns a tree that routes time-series rows to run files and all other rows to `main`. */
-export async function withRuns(
+export async function withRunFiles(
   main: BaseTree,
-  { disk, directory, warn, nameDamage }: RunsPlace,
+  { disk, directory, warn, nameDamage }: RunFilesOptions,
 ): Promise<BaseTree> {
   const onMergeError = (error: unknown): void => {
     warn(`Runs in ${directory}/runs were not merged: ${toCronosError(error).message}`);

@@ -38,21 +38,21 @@ import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import type { FollowerRows } from "../../shard/following-shard.ts";
 import type { DiskSpace } from "../../shard/disk-reserve.ts";
-import { inDirectory, spaceOf } from "../common/data-directory.ts";
+import { explainDirectoryErrors, diskSpaceOf } from "../common/data-directory.ts";
 import { SpillFiles } from "../common/spill-files.ts";
 import { Engine } from "../engine.ts";
 import type { EngineParts } from "../engine.ts";
 import { databaseIdOf, enterCluster } from "./enter-cluster.ts";
-import { settleRows } from "./leave-cluster.ts";
+import { recordCleanShutdown } from "./leave-cluster.ts";
 import { openFileTree } from "./open-file-tree.ts";
-import { setAside } from "./set-aside.ts";
-import type { AsideParts } from "./set-aside.ts";
+import { saveDivergedRows } from "./set-aside.ts";
+import type { DivergedRowsParts } from "./set-aside.ts";
 import type { EngineSettings } from "../common/settings.ts";
-import { storeBlocks } from "../backup/store-blocks.ts";
+import { storeFileBlocks } from "../backup/store-blocks.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
 
 /** The callbacks that the server supplies when it opens a node's engine. */
-export type LeadingReports = Pick<EngineParts, "metrics" | "warn" | "sendPoints">;
+export type EngineCallbacks = Pick<EngineParts, "metrics" | "warn" | "sendPoints">;
 
 export interface OpenNodeOptions extends Pick<
   ClusterNodeOptions,
@@ -66,10 +66,10 @@ export interface OpenNodeOptions extends Pick<
   readonly patienceMs?: number | undefined;
   readonly info?: (message: string) => void;
   /** Called when the node becomes the leader. It opens the database and serves it until closed. */
-  readonly lead: (open: (reports: LeadingReports) => Promise<Engine>) => Promise<Leader>;
+  readonly lead: (open: (reports: EngineCallbacks) => Promise<Engine>) => Promise<Leader>;
   /** Called when the node becomes a follower. The database is read-only and may be stale. */
   readonly follow?: (
-    open: (reports: LeadingReports) => Engine,
+    open: (reports: EngineCallbacks) => Engine,
     rows: Pick<FollowerRows, "isEmpty">,
   ) => Promise<Leader>;
   /** True if this process runs one of a node's several shards. */
@@ -121,8 +121,8 @@ export interface OpenNode {
 export async function openNode(path: string, options: OpenNodeOptions): Promise<OpenNode> {
   const { clock, settings, place, warn } = options;
   const disk = new RealDisk();
-  await inDirectory(path, disk.makeDirectory(path));
-  const unlock = await inDirectory(path, disk.lockDirectory(path, warn));
+  await explainDirectoryErrors(path, disk.makeDirectory(path));
+  const unlock = await explainDirectoryErrors(path, disk.lockDirectory(path, warn));
   // These run in reverse order, both on shutdown and if opening fails.
   const closers: (() => Promise<void>)[] = [unlock];
   const close = async (): Promise<void> => {
@@ -161,7 +161,7 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
     });
     const streams = new NodeStreams({ ...options, ...connection, random, node: place.node });
     closers.push(async () => streams.close());
-    const space = spaceOf(disk, path, settings);
+    const space = diskSpaceOf(disk, path, settings);
     const { follow: _, ...told } = options;
     const node = await ClusterNode.start({
       ...told,
@@ -188,18 +188,18 @@ export async function openNode(path: string, options: OpenNodeOptions): Promise<
 /** Returns access to the state files that the node keeps next to its rows. */
 function filesOf(
   path: string,
-  { connection, ...parts }: AsideParts & { readonly connection: NodeConnection },
+  { connection, ...parts }: DivergedRowsParts & { readonly connection: NodeConnection },
   { clock, warn }: OpenNodeOptions,
 ): Pick<ClusterNodeOptions, "copyPlace" | "historyFile" | "setAside" | "onRowsLeft"> {
   const { disk } = parts;
   return {
     copyPlace: copyProgressFile(disk, path),
     historyFile: historyFile(disk, path),
-    setAside: () => setAside(path, parts),
+    setAside: () => saveDivergedRows(path, parts),
     onRowsLeft: async (replica, history) => {
       try {
         await history.save();
-        await settleRows({ disk, clock, path }, replica, connection);
+        await recordCleanShutdown({ disk, clock, path }, replica, connection);
       } catch (error) {
         warn(`Rows are not all on disk, only in the log: ${toCronosError(error).message}`);
       }
@@ -289,7 +289,12 @@ function processOf(
   const shard = Number(place.shard);
   const name = place.node;
   const peers = connection.allPeers(peerName({ shard, node: name }));
-  const own = { shard, name, zone: place.zone, readStore: () => storeBlocks(path, new RealDisk()) };
+  const own = {
+    shard,
+    name,
+    zone: place.zone,
+    readStore: () => storeFileBlocks(path, new RealDisk()),
+  };
   const mongo = addresses?.mongo;
   const random = new RealRandom();
   return new ReplicaProcess({ ...own, mongo, onSurplus, node, peers, clock, random });
@@ -324,7 +329,7 @@ function databases(
 /** Starts serving as the leader, and exposes the opened engine through the Leader interface. */
 async function leadOn(
   lead: OpenNodeOptions["lead"],
-  start: (reports: LeadingReports) => Promise<Engine>,
+  start: (reports: EngineCallbacks) => Promise<Engine>,
 ): Promise<Leader> {
   let engine: Engine | undefined;
   const leader = await lead(async (reports) => (engine = await start(reports)));

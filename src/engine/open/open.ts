@@ -27,8 +27,8 @@ import type { BaseTree, ReadView } from "../../store/base-tree.ts";
 import { openMemoryTree } from "../../store/memory/memory-tree.ts";
 import { SpillFiles } from "../common/spill-files.ts";
 import { DamageReports } from "./damage-reports.ts";
-import { closeToOthers } from "./close-to-others.ts";
-import { inDirectory, spaceOf } from "../common/data-directory.ts";
+import { removeWorldAccess } from "./close-to-others.ts";
+import { explainDirectoryErrors, diskSpaceOf } from "../common/data-directory.ts";
 import type { ListenOptions } from "./listen-options.ts";
 import { openFileTree } from "./open-file-tree.ts";
 import { Engine } from "../engine.ts";
@@ -39,7 +39,7 @@ import type { SendPoints } from "../series/standing/subscription-sender.ts";
 import { recoveryReport } from "./recovery-report.ts";
 import { engineSettings } from "../common/settings.ts";
 import { refuseUnfinishedCopy } from "../backup/unfinished-copy.ts";
-import { checkWhole, readIdentity, storedShards } from "../layout/rows.ts";
+import { checkUnsharded, readShardIdentity, storedShardCount } from "../layout/rows.ts";
 
 /** Options of open(). */
 export interface OpenOptions {
@@ -80,8 +80,8 @@ export interface OpenComponents {
   readonly openBaseTree: (directory: string) => Promise<BaseTree>;
 }
 
-export type InRealTime = OpenOptions & { readonly clock: "real" };
-export type Simulated = OpenOptions & { readonly clock: "simulated" };
+export type RealClockOptions = OpenOptions & { readonly clock: "real" };
+export type SimulatedClockOptions = OpenOptions & { readonly clock: "simulated" };
 
 /** A database whose clock moves only through advance(). */
 export interface MemoryDatabase extends Engine {
@@ -89,9 +89,9 @@ export interface MemoryDatabase extends Engine {
 }
 
 /** Opens the database in the directory `path`, which is created if missing, or in memory. */
-export function open(path: ":memory:", options: InRealTime): Promise<Engine>;
+export function open(path: ":memory:", options: RealClockOptions): Promise<Engine>;
 export function open(path: ":memory:", options?: OpenOptions): Promise<MemoryDatabase>;
-export function open(path: string, options: Simulated): Promise<MemoryDatabase>;
+export function open(path: string, options: SimulatedClockOptions): Promise<MemoryDatabase>;
 export function open(path: string, options?: ShardOpenOptions): Promise<Engine>;
 export async function open(path: string, options: OpenOptions = {}): Promise<Engine> {
   if (typeof path !== "string" || path === "") {
@@ -105,16 +105,20 @@ export async function open(path: string, options: OpenOptions = {}): Promise<Eng
     const text = `Clock must be "real" or "simulated": got ${String(time)}`;
     throw new CronosError("INVALID_ARGUMENT", text);
   }
-  if (time === "real") return untraced(() => openWith(new RealClock(), path, options))();
+  if (time === "real") return untraced(() => openWithClock(new RealClock(), path, options))();
   const clock = new SimulatedClock(new RealClock().now());
-  const engine = await untraced(() => openWith(clock, path, options))();
+  const engine = await untraced(() => openWithClock(clock, path, options))();
   return Object.assign(engine, { clock });
 }
 
 /** Like open(), but with a clock supplied by the caller. */
-export async function openWith(clock: Clock, path: string, options: OpenOptions): Promise<Engine> {
+export async function openWithClock(
+  clock: Clock,
+  path: string,
+  options: OpenOptions,
+): Promise<Engine> {
   if (path === ":memory:") return openMemory(clock, options);
-  const { metrics, warn } = reporting(options);
+  const { metrics, warn } = reportersOf(options);
   const damage = new DamageReports({ clock, metrics, warn });
   let isOpen = false;
   try {
@@ -137,13 +141,16 @@ export async function openDirectory(
 ): Promise<Engine> {
   const { disk, clock, random } = components;
   const settings = engineSettings(options.settings);
-  await inDirectory(path, disk.makeDirectory(path));
-  const unlock = await inDirectory(path, disk.lockDirectory(path, reporting(options).warn));
+  await explainDirectoryErrors(path, disk.makeDirectory(path));
+  const unlock = await explainDirectoryErrors(
+    path,
+    disk.lockDirectory(path, reportersOf(options).warn),
+  );
   try {
-    await closeToOthers(disk, path, reporting(options).warn);
+    await removeWorldAccess(disk, path, reportersOf(options).warn);
     await refuseUnfinishedCopy(disk, path);
     await refuseWithoutLog(disk, path);
-    const spillFiles = await SpillFiles.open(path, { disk, settings, ...reporting(options) });
+    const spillFiles = await SpillFiles.open(path, { disk, settings, ...reportersOf(options) });
     const logDirectory = await openLogDirectory(disk, path);
     const log = await openSegmentLog(logDirectory, { disk, clock, random }, settings);
     const { head } = log;
@@ -163,18 +170,18 @@ export async function openDirectory(
       clock,
       random,
       settings,
-      ...reporting(options),
+      ...reportersOf(options),
       sendPoints: options.sendPoints,
       ignoresQuotas: options.ignoresQuotas,
       release: () => spillFiles.close().finally(unlock),
       spillFiles,
-      marks: openMarks(disk, `${path}/in-work`, reporting(options).warn),
+      marks: openMarks(disk, `${path}/in-work`, reportersOf(options).warn),
       freeBytes: () => disk.freeBytes(path),
-      disk: spaceOf(disk, path, settings),
+      disk: diskSpaceOf(disk, path, settings),
     });
     const durationMs = clock.monotonic() - startedMs;
     try {
-      if (options.isShard !== true) await checkAlone(engine.shardParts.shard.tip, disk, path);
+      if (options.isShard !== true) await checkSingleShard(engine.shardParts.shard.tip, disk, path);
     } catch (error) {
       await engine.close();
       throw error;
@@ -187,13 +194,13 @@ export async function openDirectory(
   }
 }
 
-async function checkAlone(view: ReadView, disk: Disk, path: string): Promise<void> {
-  const count = readIdentity(view) === undefined ? storedShards(view) : 1;
+async function checkSingleShard(view: ReadView, disk: Disk, path: string): Promise<void> {
+  const count = readShardIdentity(view) === undefined ? storedShardCount(view) : 1;
   if (count > 1) {
-    const { checkShardsThere } = await import("./own-directories.ts");
+    const { checkShardsExist: checkShardsThere } = await import("./own-directories.ts");
     await checkShardsThere(disk, path, count);
   }
-  checkWhole(view, path);
+  checkUnsharded(view, path);
 }
 
 /**
@@ -241,7 +248,7 @@ function openMemory(clock: Clock, options: OpenOptions): Promise<Engine> {
     clock,
     random: new RealRandom(),
     settings: engineSettings(options.settings),
-    ...reporting(options),
+    ...reportersOf(options),
     sendPoints: options.sendPoints,
     release: async () => {},
     freeBytes: async () => 0,
@@ -275,7 +282,7 @@ interface Reports {
   readonly warn: (message: string) => void;
 }
 
-export function reporting(options: OpenOptions): Reports {
+export function reportersOf(options: OpenOptions): Reports {
   return {
     metrics: options.metrics ?? noMetrics,
     warn: options.warn ?? ((message) => process.emitWarning(message, "CronosDB")),

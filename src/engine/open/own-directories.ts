@@ -13,7 +13,7 @@ const drainedName = /^\d+\.drained$/;
 /**
  * Throws if a sharded directory lacks shard 0's log. Opening it would create a new, empty database.
  */
-export async function checkMetaThere(disk: Disk, dataDir: string): Promise<void> {
+export async function checkMetaShardExists(disk: Disk, dataDir: string): Promise<void> {
   if ((await findLogDirectory(disk, dataDir)) !== undefined) return;
   if (await disk.exists(`${dataDir}/node`)) {
     const way = "start it with --cluster, or with --detach to run it as a standalone server";
@@ -31,7 +31,7 @@ export async function refuseHalfDetached(disk: Disk, dataDir: string): Promise<v
 }
 
 /** Throws CORRUPTION unless the first `count` shards have their logs. */
-export async function checkShardsThere(disk: Disk, dataDir: string, count: number): Promise<void> {
+export async function checkShardsExist(disk: Disk, dataDir: string, count: number): Promise<void> {
   for (let shard = META_SHARD + 1; shard < count; shard++) {
     const path = shardDirectory(dataDir, shard);
     if ((await findLogDirectory(disk, path)) !== undefined) continue;
@@ -42,13 +42,13 @@ export async function checkShardsThere(disk: Disk, dataDir: string, count: numbe
 }
 
 /** Returns true if an interrupted removal has left a drained shard's directory behind. */
-export async function hasDrained(disk: Disk, dataDir: string): Promise<boolean> {
+export async function hasDrainedShards(disk: Disk, dataDir: string): Promise<boolean> {
   const names = await disk.list(`${dataDir}/shards`).catch(() => []);
   return names.some((name) => drainedName.test(name));
 }
 
 /** Removes shards that are drained and closed. `shards` must be in ascending order. */
-export async function removeDrained(
+export async function removeDrainedShards(
   disk: Disk,
   dataDir: string,
   shards: readonly number[],

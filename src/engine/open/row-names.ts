@@ -27,17 +27,17 @@ import {
   TOP,
 } from "../../models/namespaces/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { rowName } from "../common/row-name.ts";
+import { describeRow } from "../common/row-name.ts";
 
 /** The maximum number of namespaces, topics or keys scanned to find one name. */
 const ROWS_MAX = 10_000;
 
 /** Returns a user-facing description of `row`, looking up names in `view`. */
-export function nameRow(view: ReadView, row: Key): string {
+export function describeRowInView(view: ReadView, row: Key): string {
   const isElement = row.startsWith(elementKind);
   const header = isElement ? orUndefined(() => findOwner(view, row)) : undefined;
-  if (header !== undefined) return `a row of ${nameRow(view, header)}`;
-  return rowName(
+  if (header !== undefined) return `a row of ${describeRowInView(view, header)}`;
+  return describeRow(
     row,
     (id) => orUndefined(() => pathOfId(id, (base) => findNamespaceName(view, base))),
     (id) => orUndefined(() => findTopicName(view, id)),

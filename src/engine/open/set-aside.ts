@@ -10,14 +10,14 @@ import { encodeRowPage } from "../../cluster/row-pages.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
 
-export interface AsideParts {
+export interface DivergedRowsParts {
   readonly disk: Disk;
   readonly base: BaseTree;
   readonly openStore: (directory: string) => Promise<BaseTree>;
 }
 
 /** Copies the rows and resolves to the new directory. After a crash, the same copy is resumed. */
-export async function setAside(path: string, parts: AsideParts): Promise<string> {
+export async function saveDivergedRows(path: string, parts: DivergedRowsParts): Promise<string> {
   const { disk, base, openStore } = parts;
   // The checksum keeps two histories with the same length apart.
   const crc = ((await historyFile(disk, path).read())?.crc ?? 0).toString(16).padStart(8, "0");

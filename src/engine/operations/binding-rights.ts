@@ -6,31 +6,31 @@ import { deniedKind } from "../auth/access-request.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
 import type { BoundPlaces } from "../documents/bindings/document-bindings.ts";
 import { documentOperations } from "./document-operations.ts";
-import { consumerRequests } from "./guarded-events.ts";
+import { consumerAccessRequests } from "./guarded-events.ts";
 import type { Account, Users } from "../auth/users.ts";
-import { shownName } from "../auth/binary.ts";
+import { fromBinaryString } from "../auth/binary.ts";
 
-export function bindingRequests({
+export function bindingAccessRequests({
   topic,
   target,
   isUpdate,
 }: BoundPlaces): readonly AccessRequest[] {
   const write = documentOperations[isUpdate ? "updateOne" : "insert"];
-  return [...consumerRequests(topic.name, topic.namespace), ...write.needs([], target)];
+  return [...consumerAccessRequests(topic.name, topic.namespace), ...write.needs([], target)];
 }
 
 /**
  * Returns the reason background work may not run as `user` (a binary string), or undefined if it
  * may.
  */
-export function workRefusal(
+export function backgroundWorkDenial(
   users: Users,
   user: string | undefined,
   requests: readonly AccessRequest[],
 ): string | undefined {
   if (user === undefined) return undefined;
   const account = users.find(user);
-  const shown = shownName(user);
+  const shown = fromBinaryString(user);
   if (account === undefined) return `there is no user ${shown}`;
   if (!account.access.state.isOn) return `user ${shown} is off`;
   for (const request of requests) {

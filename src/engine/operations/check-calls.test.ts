@@ -1,6 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { atOnce, checkedBy, gives, takes, takesMany } from "./check-calls.ts";
+import {
+  returnsSynchronously,
+  withArgumentChecks,
+  returnsChecked,
+  takesArguments,
+  takesRestArguments,
+} from "./check-calls.ts";
 import { number, text } from "../common/shape.ts";
 
 interface Inner {
@@ -14,13 +20,13 @@ interface Outer {
   readonly part: Inner;
 }
 
-const innerRows = { double: takes({ value: number }) };
+const innerRows = { double: takesArguments({ value: number }) };
 const inner: Inner = { double: async (value) => value * 2 };
-const checked = checkedBy<Outer>("outer", {
+const checked = withArgumentChecks<Outer>("outer", {
   name: "data",
-  join: takesMany(takes({ first: text }), "others", text),
-  size: atOnce(takes({ value: text })),
-  inner: gives(takes(), checkedBy<Inner>("inner", innerRows)),
+  join: takesRestArguments(takesArguments({ first: text }), "others", text),
+  size: returnsSynchronously(takesArguments({ value: text })),
+  inner: returnsChecked(takesArguments(), withArgumentChecks<Inner>("inner", innerRows)),
   part: innerRows,
 })({
   name: "n",
@@ -30,13 +36,13 @@ const checked = checkedBy<Outer>("outer", {
   part: inner,
 });
 
-test("a checkedBy() function accepts valid arguments, even when detached from its object", async () => {
+test("a withArgumentChecks() function accepts valid arguments, even when detached from its object", async () => {
   const { join, size } = checked;
   assert.deepEqual([checked.name, await join("a", "b", "c"), size("abc")], ["n", "a-b-c", 3]);
   assert.deepEqual([await checked.inner().double(2), await checked.part.double(3)], [4, 6]);
 });
 
-test("a checkedBy() function rejects or throws, naming the invalid argument", async () => {
+test("a withArgumentChecks() function rejects or throws, naming the invalid argument", async () => {
   const call = (method: unknown, ...args: unknown[]): unknown => {
     assert.ok(typeof method === "function");
     return Reflect.apply(method, undefined, args);

@@ -2,7 +2,7 @@
  * Wraps an interface so that its functions validate their arguments first. A table gives each
  * function's signature, and the compiler reports a missing entry:
  *
- *   const checkedKeys = checkedBy<KeysApi>("keys", {
+ *   const checkedKeys = withArgumentChecks<KeysApi>("keys", {
  *     get: takes({ key: bytes }),
  *     set: takes({ key: bytes, value, options: optional(setOptions) }),
  *     …
@@ -11,12 +11,12 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
-import { refusalOf } from "../common/shape.ts";
+import { shapeError } from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
-import { tooManyItems } from "./item-limit.ts";
+import { tooManyItemsError } from "./item-limit.ts";
 
 /** The names and shapes of a function's arguments, in order. */
-export interface Row {
+export interface CallSignature {
   readonly names: readonly string[];
   readonly shapes: readonly Shape[];
   /** The shape of each rest argument. */
@@ -34,26 +34,26 @@ export interface Row {
 /**
  * Has a signature for each function, a nested table for each object, and "data" for plain values.
  */
-export type Rows<Api> = {
+export type CallSignatures<Api> = {
   readonly [Name in keyof Api]-?: Api[Name] extends (...args: never) => unknown
-    ? Row
+    ? CallSignature
     : Api[Name] extends object
-      ? Rows<Api[Name]>
+      ? CallSignatures<Api[Name]>
       : "data";
 };
 
 /** Builds a signature from argument names and shapes. */
-export function takes(args: Readonly<Record<string, Shape>> = {}): Row {
+export function takesArguments(args: Readonly<Record<string, Shape>> = {}): CallSignature {
   return { names: Object.keys(args), shapes: Object.values(args), isAtOnce: false };
 }
 
 /** Adds a rest parameter to a signature. */
-export function takesMany(row: Row, name: string, rest: Shape): Row {
+export function takesRestArguments(row: CallSignature, name: string, rest: Shape): CallSignature {
   return { ...row, names: [...row.names, name], rest };
 }
 
 /** Counts the entries of one argument (by default the last) towards the item limit. */
-export function withItems(row: Row, at = row.shapes.length - 1): Row {
+export function withItemLimit(row: CallSignature, at = row.shapes.length - 1): CallSignature {
   return { ...row, countItems: (args) => sizeOf(args[at]) };
 }
 
@@ -63,12 +63,15 @@ function sizeOf(value: unknown): number {
 }
 
 /** Marks a function as returning synchronously rather than a promise. */
-export function atOnce<Kind extends Row>(row: Kind): Kind {
+export function returnsSynchronously<Kind extends CallSignature>(row: Kind): Kind {
   return { ...row, isAtOnce: true };
 }
 
 /** Marks a function as returning an object that is to be wrapped with `checked`. */
-export function gives<Api>(row: Row, checked: (api: Api, itemsMax?: number) => Api): Row {
+export function returnsChecked<Api>(
+  row: CallSignature,
+  checked: (api: Api, itemsMax?: number) => Api,
+): CallSignature {
   // The cast is safe because both tables are written against the same interfaces.
   return { ...row, isAtOnce: true, checkResult: (result, max) => checked(result as Api, max) };
 }
@@ -77,9 +80,9 @@ export function gives<Api>(row: Row, checked: (api: Api, itemsMax?: number) => A
  * Returns a function that wraps implementations of `Api` with argument checks. `name` appears in
  * errors, and the last parameter says whether the functions return promises or values.
  */
-export function checkedBy<Api extends object>(
+export function withArgumentChecks<Api extends object>(
   name: string,
-  rows: Rows<Api>,
+  rows: CallSignatures<Api>,
   answers: "promises" | "values" = "promises",
 ): (api: Api, itemsMax?: number) => Api {
   const check = checkedMembers(name, rows, answers);
@@ -88,7 +91,7 @@ export function checkedBy<Api extends object>(
 }
 
 interface Table {
-  readonly [member: string]: Row | Table | "data";
+  readonly [member: string]: CallSignature | Table | "data";
 }
 
 /** Wraps one member of an object with its checks. */
@@ -124,22 +127,26 @@ function checkedMembers(name: string, rows: Table, answers: "promises" | "values
   };
 }
 
-function wrapOf(path: string, row: Row | Table | "data", answers: "promises" | "values"): Wrap {
+function wrapOf(
+  path: string,
+  row: CallSignature | Table | "data",
+  answers: "promises" | "values",
+): Wrap {
   if (row === "data") return (member) => member;
   if (!isRow(row)) return checkedMembers(path, row, answers);
   return callOf(`${path}()`, row, answers === "promises" && !row.isAtOnce);
 }
 
-function isRow(row: Row | Table): row is Row {
+function isRow(row: CallSignature | Table): row is CallSignature {
   return Array.isArray(row.shapes);
 }
 
-function callOf(name: string, row: Row, rejects: boolean): Wrap {
+function callOf(name: string, row: CallSignature, rejects: boolean): Wrap {
   const { checkResult = (result: unknown): unknown => result } = row;
   return (method, api, itemsMax) => {
     assert(typeof method === "function", "What takes arguments must be a function");
     return (...args: unknown[]): unknown => {
-      const refusal = refusalIn(row, args, { name, itemsMax });
+      const refusal = argumentsError(row, args, { name, itemsMax });
       if (refusal === undefined) return checkResult(Reflect.apply(method, api, args), itemsMax);
       if (rejects) return Promise.reject(refusal);
       throw refusal;
@@ -148,22 +155,22 @@ function callOf(name: string, row: Row, rejects: boolean): Wrap {
 }
 
 /** Returns the error for too many items or for the first invalid argument, if any. */
-export function refusalIn(
-  { names, shapes, rest, countItems }: Row,
+export function argumentsError(
+  { names, shapes, rest, countItems }: CallSignature,
   args: readonly unknown[],
   { name, itemsMax }: { readonly name: string; readonly itemsMax: number | undefined },
 ): CronosError | undefined {
   const count = shapes.length;
-  const excess = tooManyItems(name, countItems?.(args) ?? args.length - count, itemsMax);
+  const excess = tooManyItemsError(name, countItems?.(args) ?? args.length - count, itemsMax);
   if (excess !== undefined) return excess;
   for (let at = 0; at < count; at++) {
     const shape = shapes[at] as Shape;
-    if (!shape.accepts(args[at])) return refusalOf(shape, args[at], `${name} ${names[at]}`);
+    if (!shape.accepts(args[at])) return shapeError(shape, args[at], `${name} ${names[at]}`);
   }
   if (rest === undefined) return undefined;
   for (let at = count; at < args.length; at++) {
     if (!rest.accepts(args[at])) {
-      return refusalOf(rest, args[at], `${name} ${names[count]}[${at - count}]`);
+      return shapeError(rest, args[at], `${name} ${names[count]}[${at - count}]`);
     }
   }
   return undefined;

@@ -6,9 +6,18 @@ import { readField } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
 import { adminRequest } from "../auth/admin-request.ts";
-import { binary } from "../auth/binary.ts";
-import { moving } from "../auth/roles.ts";
-import { fields, flag, listOf, number, oneOf, optional, someText, text } from "../common/shape.ts";
+import { toBinaryString } from "../auth/binary.ts";
+import { moveCollectionAction } from "../auth/roles.ts";
+import {
+  fields,
+  flag,
+  listOf,
+  number,
+  oneOf,
+  optional,
+  nonEmptyText,
+  text,
+} from "../common/shape.ts";
 import type { Shape } from "../common/shape.ts";
 import type {
   BucketApi,
@@ -29,11 +38,11 @@ import type {
 } from "../documents/library/bucket-api.ts";
 import type { BucketCall, CallName, ReadingCall } from "../documents/library/document-source.ts";
 import type { AnyDocument } from "../documents/library/document-types.ts";
-import { atOnce, checkedBy, takes } from "./check-calls.ts";
-import type { Row } from "./check-calls.ts";
-import { requestIn, ruleOf } from "./operation.ts";
-import type { Arguments, Operation, Place } from "./operation.ts";
-import { bucketsInPipeline, changesFollowed, readsClients } from "./pipeline-needs.ts";
+import { returnsSynchronously, withArgumentChecks, takesArguments } from "./check-calls.ts";
+import type { CallSignature } from "./check-calls.ts";
+import { namespaceAccessRequest, parseCommandRule } from "./operation.ts";
+import type { OperationArguments, Operation, OperationScope } from "./operation.ts";
+import { bucketsInPipeline, changeStreamScope, pipelineListsClients } from "./pipeline-needs.ts";
 
 /** Accepts an object or a Map. */
 const document: Shape = {
@@ -87,20 +96,25 @@ type Use = "read" | "write" | "read and write";
  * Returns a builder for a command's operations. `command` is its name without "bucket.", followed
  * by additional ACL categories.
  */
-function onBucket(command: string, use: Use): (row?: Row) => Operation {
+function onBucket(command: string, use: Use): (row?: CallSignature) => Operation {
   const writes = use !== "read";
-  const rule = ruleOf(`bucket.${command.replace(" ", ` ${writes ? "write" : "read"} document `)}`);
-  const needs = (_args: Arguments, { namespace, bucket }: Place): readonly AccessRequest[] => {
-    const keys = bucket === undefined ? [] : [binary(bucket)];
-    return [{ ...requestIn(namespace, rule), keys, reads: use !== "write" }];
+  const rule = parseCommandRule(
+    `bucket.${command.replace(" ", ` ${writes ? "write" : "read"} document `)}`,
+  );
+  const needs = (
+    _args: OperationArguments,
+    { namespace, bucket }: OperationScope,
+  ): readonly AccessRequest[] => {
+    const keys = bucket === undefined ? [] : [toBinaryString(bucket)];
+    return [{ ...namespaceAccessRequest(namespace, rule), keys, reads: use !== "write" }];
   };
-  return (row = takes()) => ({ ...row, rule, writes: () => writes, needs });
+  return (row = takesArguments()) => ({ ...row, rule, writes: () => writes, needs });
 }
 
 /** Extends an operation's access requests with the fields that `more` returns. */
 function needing(
   operation: Operation,
-  more: (args: Arguments, place: Place) => Partial<AccessRequest>,
+  more: (args: OperationArguments, place: OperationScope) => Partial<AccessRequest>,
 ): Operation {
   const needs: Operation["needs"] = (args, place) => {
     return operation.needs(args, place).map((request) => ({ ...request, ...more(args, place) }));
@@ -124,12 +138,16 @@ const watch = needing(
   onBucket(
     "watch blocking slow",
     "read",
-  )(atOnce(takes({ options: optional(fields<WatchOptions>({ after: optional(text) })) }))),
+  )(
+    returnsSynchronously(
+      takesArguments({ options: optional(fields<WatchOptions>({ after: optional(text) })) }),
+    ),
+  ),
   (_args, { bucket }) => (bucket === undefined ? { ranges: [{}] } : {}),
 );
 const watchEverywhere = needing(watch, () => ({ inOne: "a change stream of a database" }));
 
-function pipelineIn([pipeline]: Arguments): BsonValue {
+function pipelineIn([pipeline]: OperationArguments): BsonValue {
   return (pipeline ?? null) as BsonValue;
 }
 
@@ -139,13 +157,13 @@ function pipelineIn([pipeline]: Arguments): BsonValue {
 function withPipeline(operation: Operation): Operation {
   const needs: Operation["needs"] = (args, place) => {
     const pipeline = pipelineIn(args);
-    const changes = changesFollowed(pipeline);
+    const changes = changeStreamScope(pipeline);
     const own = changes === undefined ? operation : changes === "here" ? watch : watchEverywhere;
     const others = bucketsInPipeline(pipeline).flatMap(({ namespace, bucket, isWritten }) => {
       const other = { namespace: namespace ?? place.namespace, bucket };
       return (isWritten ? merge : query).needs([], other);
     });
-    const clients = readsClients(pipeline) ? [adminRequest("client|list")] : [];
+    const clients = pipelineListsClients(pipeline) ? [adminRequest("client|list")] : [];
     return [...own.needs([], place), ...others, ...clients];
   };
   return { ...operation, needs };
@@ -153,7 +171,10 @@ function withPipeline(operation: Operation): Operation {
 
 const aggregate: Operation = {
   ...withPipeline(
-    onBucket("aggregate slow", "read")(takes({ pipeline: documents, options: searchOptions })),
+    onBucket(
+      "aggregate slow",
+      "read",
+    )(takesArguments({ pipeline: documents, options: searchOptions })),
   ),
   writes: (args) => bucketsInPipeline(pipelineIn(args)).some(({ isWritten }) => isWritten),
 };
@@ -161,7 +182,12 @@ const aggregate: Operation = {
 const count = onBucket(
   "count slow",
   "read",
-)(takes({ ...someFilter, options: optional(fields<CountOptions>({ ...search, ...limited })) }));
+)(
+  takesArguments({
+    ...someFilter,
+    options: optional(fields<CountOptions>({ ...search, ...limited })),
+  }),
+);
 
 const indexOptions = fields<IndexOptions>({
   name: optional(text),
@@ -200,77 +226,85 @@ const vectorOptions = fields<VectorSearchOptions<Doc>>({
 
 /** The bucket operations that are available inside a transaction. */
 const inTransactions = {
-  insert: inserting(takes({ document })),
-  insertOne: inserting(takes({ document })),
-  insertMany: inserting(takes({ documents })),
+  insert: inserting(takesArguments({ document })),
+  insertOne: inserting(takesArguments({ document })),
+  insertMany: inserting(takesArguments({ documents })),
   find: querying(
-    takes({ ...someFilter, options: optional(fields<FindOptions<Doc>>({ ...one, ...limited })) }),
+    takesArguments({
+      ...someFilter,
+      options: optional(fields<FindOptions<Doc>>({ ...one, ...limited })),
+    }),
   ),
-  findOne: querying(takes({ ...someFilter, options: optional(fields<FindOneOptions<Doc>>(one)) })),
+  findOne: querying(
+    takesArguments({ ...someFilter, options: optional(fields<FindOneOptions<Doc>>(one)) }),
+  ),
   aggregate,
   count,
   countDocuments: count,
   distinct: onBucket(
     "distinct slow",
     "read",
-  )(takes({ field: text, ...someFilter, options: searchOptions })),
+  )(takesArguments({ field: text, ...someFilter, options: searchOptions })),
   updateOne: updating(
-    takes({
+    takesArguments({
       ...filter,
       update,
       options: optional(fields<UpdateOneOptions<Doc>>({ ...sorted, ...upserting, ...filtering })),
     }),
   ),
   updateMany: updating(
-    takes({
+    takesArguments({
       ...filter,
       update,
       options: optional(fields<UpdateOptions>({ ...search, ...upserting, ...filtering })),
     }),
   ),
   replaceOne: updating(
-    takes({
+    takesArguments({
       ...filter,
       document,
       options: optional(fields<ReplaceOptions<Doc>>({ ...sorted, ...upserting })),
     }),
   ),
-  deleteOne: deleting(takes({ ...filter, options: searchOptions })),
-  deleteMany: deleting(takes({ ...filter, options: searchOptions })),
+  deleteOne: deleting(takesArguments({ ...filter, options: searchOptions })),
+  deleteMany: deleting(takesArguments({ ...filter, options: searchOptions })),
   findOneAndUpdate: modifying(
-    takes({
+    takesArguments({
       ...filter,
       update,
       options: optional(fields<FindOneAndUpdateOptions<Doc>>({ ...returning, ...filtering })),
     }),
   ),
   findOneAndReplace: modifying(
-    takes({
+    takesArguments({
       ...filter,
       document,
       options: optional(fields<FindOneAndReplaceOptions<Doc>>(returning)),
     }),
   ),
   findOneAndDelete: modifying(
-    takes({ ...filter, options: optional(fields<FindOneAndDeleteOptions<Doc>>(projected)) }),
+    takesArguments({
+      ...filter,
+      options: optional(fields<FindOneAndDeleteOptions<Doc>>(projected)),
+    }),
   ),
   searchVectors: onBucket(
     "vector slow",
     "read",
-  )(takes({ field: text, vector, options: optional(vectorOptions) })),
+  )(takesArguments({ field: text, vector, options: optional(vectorOptions) })),
   createIndex: onBucket(
     "index|create slow",
     "write",
-  )(takes({ key: document, options: optional(indexOptions) })),
+  )(takesArguments({ key: document, options: optional(indexOptions) })),
   listIndexes: onBucket("index|list slow observe", "read")(),
-  dropIndex: onBucket("index|drop slow", "write")(takes({ index })),
+  dropIndex: onBucket("index|drop slow", "write")(takesArguments({ index })),
   drop: needing(purge, () => ({ includes: [remove.rule] })),
 };
 
 const overNetwork = {
   ...inTransactions,
-  find: atOnce(inTransactions.find),
-  aggregate: atOnce(aggregate),
+  find: returnsSynchronously(inTransactions.find),
+  aggregate: returnsSynchronously(aggregate),
 };
 
 /** All document operations: the library's, followed by those that only protocols use. */
@@ -308,27 +342,35 @@ export const documentOperations = {
   rename: {
     ...remove,
     needs: ([to], from) => {
-      const both = [...remove.needs([], from), ...create.needs([], to as Place)];
-      const includes = (to as Place).namespace === from.namespace ? [] : [moving];
+      const both = [...remove.needs([], from), ...create.needs([], to as OperationScope)];
+      const includes =
+        (to as OperationScope).namespace === from.namespace ? [] : [moveCollectionAction];
       return both.map((request) => ({ ...request, reads: true, includes }));
     },
   },
 } as const satisfies Readonly<Record<string, Operation>>;
 
-export const checkedBucket = checkedBy<BucketApi>("bucket()", { ...overNetwork, watch });
-export const checkedBucketScope = checkedBy<BucketScope>("tx.bucket()", inTransactions, "values");
-export const checkedRemoteBucket = checkedBy<Omit<BucketApi, "watch">>("tx.bucket()", overNetwork);
+export const checkedBucket = withArgumentChecks<BucketApi>("bucket()", { ...overNetwork, watch });
+export const checkedBucketScope = withArgumentChecks<BucketScope>(
+  "tx.bucket()",
+  inTransactions,
+  "values",
+);
+export const checkedRemoteBucket = withArgumentChecks<Omit<BucketApi, "watch">>(
+  "tx.bucket()",
+  overNetwork,
+);
 
 /** A bucket name must not be empty, because aggregations use "" to mean no bucket. */
-export const bucketName = someText;
+export const bucketName = nonEmptyText;
 
 type EncodedCall = Omit<BucketCall<CallName | ReadingCall["operation"]>, "bucket">;
 
 /** Decodes those BSON arguments of a call that its permission check needs. */
-export function argumentsOfCall({ operation, args }: EncodedCall): Arguments {
+export function argumentsOfCall({ operation, args }: EncodedCall): OperationArguments {
   return operation === "aggregate" ? [readField(args, "pipeline")] : [];
 }
 
-export function callWrites(call: EncodedCall): boolean {
+export function isWritingCall(call: EncodedCall): boolean {
   return documentOperations[call.operation].writes(argumentsOfCall(call));
 }

@@ -1,12 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import type { Row } from "./check-calls.ts";
-import { libraryEventOperations, eventScopeRows } from "./event-operations.ts";
+import type { CallSignature } from "./check-calls.ts";
+import { libraryEventOperations, eventScopeSignatures } from "./event-operations.ts";
 import { nackOutcome } from "../events/nack-options.ts";
 
 const handler = (): void => {};
 
-const cases: readonly (readonly [row: Row, args: readonly unknown[], isRight: boolean])[] = [
+const cases: readonly (readonly [
+  row: CallSignature,
+  args: readonly unknown[],
+  isRight: boolean,
+])[] = [
   [libraryEventOperations.work, [{ topic: "t", concurrency: 2, timeoutMs: 5 }, handler], true],
   [libraryEventOperations.work, [{ topic: "t", concurency: 2 }, handler], false],
   [libraryEventOperations.work, [{ topic: "t", group: "" }, handler], false],
@@ -15,9 +19,9 @@ const cases: readonly (readonly [row: Row, args: readonly unknown[], isRight: bo
   [libraryEventOperations.subscribe, [{}], false],
   [libraryEventOperations.cancel, [{ topic: "t", ids: ["a"] }], true],
   [libraryEventOperations.cancel, [{ topic: "t", ids: ["a", 5] }], false],
-  [eventScopeRows.ack, ["delivery"], true],
-  [eventScopeRows.ack, [{ deliveryId: "delivery" }], true],
-  [eventScopeRows.ack, [{ id: "a" }], false],
+  [eventScopeSignatures.ack, ["delivery"], true],
+  [eventScopeSignatures.ack, [{ deliveryId: "delivery" }], true],
+  [eventScopeSignatures.ack, [{ id: "a" }], false],
 ];
 
 test("event operations accept their functions' arguments and nothing else", () => {

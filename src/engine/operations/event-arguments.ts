@@ -35,11 +35,11 @@ import {
   object,
   oneOf,
   optional,
-  ordinal,
-  positive,
+  nonNegativeInt32,
+  positiveInt32,
   recordOf,
   signal,
-  someText,
+  nonEmptyText,
   text,
   textOrNumber,
   value,
@@ -93,19 +93,19 @@ export const publishOptions = fields<PublishOptions>({
 const subscribed = {
   topic: text,
   group: optional(text),
-  partition: optional(ordinal),
+  partition: optional(nonNegativeInt32),
   from: optional(start),
 };
 export const subscribeOptions = fields<SubscribeOptions>({
   ...subscribed,
   replay: optional(flag),
-  credits: optional(positive),
+  credits: optional(positiveInt32),
   subscriptionId: optional(text),
 });
 export const workOptions = fields<WorkOptions>({
   ...subscribed,
   // An empty name would mean a private group, whose failed events are lost.
-  group: optional(someText),
+  group: optional(nonEmptyText),
   concurrency: optional(number),
   timeoutMs: optional(number),
   onFailure: optional(func),
@@ -124,7 +124,7 @@ export const deadLetterSelector = fields<DeadLetterSelector>({
   group: optional(text),
   ids: optional(listOf(text)),
 });
-const page = { topic: text, limit: optional(positive), after: optional(text) };
+const page = { topic: text, limit: optional(positiveInt32), after: optional(text) };
 
 /** These read-only fields are ignored, so that a program can modify a Schedule and pass it back. */
 const ofSchedules: readonly (keyof Schedule)[] = ["paused", "nextAt", "runs"];
@@ -166,11 +166,11 @@ const otherFields: readonly (keyof ScheduleInput)[] = [
 const ofTopics: readonly (keyof TopicInfo)[] = ["topic", "createdAt", "paused", "pending"];
 export const topicSettings = fields<TopicSettings>(
   {
-    partitions: optional(positive),
+    partitions: optional(positiveInt32),
     retentionMs: optional(integer),
     retentionBytes: optional(integer),
     dedupTtlMs: optional(integer),
-    maxAttempts: optional(positive),
+    maxAttempts: optional(positiveInt32),
     ackTimeoutMs: optional(integer),
     retryBackoffMs: optional(integer),
   },
@@ -200,13 +200,13 @@ export const blockedKeysQuery = fields<BlockedKeysQuery>({
 });
 
 export const seekTarget = fields<Parameters<EventsApi["seekGroup"]>[2]>({
-  partition: optional(ordinal),
+  partition: optional(nonNegativeInt32),
   position,
 });
 
-export const previewed = fields<Rule>(ruleFields, [...otherFields, ...ofSchedules]);
+export const previewedSchedule = fields<Rule>(ruleFields, [...otherFields, ...ofSchedules]);
 export const previewOptions = fields<NonNullable<Parameters<EventsApi["previewSchedule"]>[1]>>({
-  count: optional(positive),
+  count: optional(positiveInt32),
   from: optional(integer),
 });
 
@@ -216,7 +216,7 @@ export const deadLetterQuery = fields<DeadLetterQuery>({ ...page, group: optiona
 
 export const replayOptions = fields<ReplayOptions>({
   topic: text,
-  partition: optional(ordinal),
+  partition: optional(nonNegativeInt32),
   ...times,
   startOffset: optional(integer),
   count: optional(eventCount),
@@ -225,7 +225,7 @@ export const replayOptions = fields<ReplayOptions>({
 
 export const retentionOptions = fields<RetentionOptions>({
   topic: optional(text),
-  partition: optional(ordinal),
+  partition: optional(nonNegativeInt32),
   maxAgeMs: optional(number),
   maxBytes: optional(number),
   minOffset: optional(number),
@@ -245,7 +245,7 @@ export const retryPolicy: Shape = {
 
 export const failurePolicy = fields<FailurePolicy>({
   retry: optional(retryPolicy),
-  deadLetterTopic: optional(someText),
+  deadLetterTopic: optional(nonEmptyText),
 });
 
 export const onBatchFailure = optional(oneOf(["continue", "cancel-rest"]));

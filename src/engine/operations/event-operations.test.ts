@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Access, newUser } from "../auth/access.ts";
-import { eventOperation, namedOperations } from "./event-operations.ts";
+import { Access, newUserState } from "../auth/access.ts";
+import { eventOperation, eventOperationsByAclName } from "./event-operations.ts";
 import { applyRule } from "../auth/rules.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
 /** Whether the rules allow the operations, by their names. */
 function allowed(rules: string, operations: string): string {
-  const state = rules.split(" ").reduce((each, rule) => applyRule(each, rule, names), newUser);
+  const state = rules.split(" ").reduce((each, rule) => applyRule(each, rule, names), newUserState);
   const access = new Access({ ...state, keys: [{ pattern: "*", read: true, write: true }] });
   const found = operations.split(" ").filter((name) => {
     const { command, categories, rules: more } = eventOperation(name).rule;
@@ -53,7 +53,7 @@ test("eventOperations: schedules and groups need no @admin, but deleting topics 
 test("eventOperations: every command named in a denial can be granted", () => {
   for (const name of `${ordinary} ${dangerous} ${looking} previewSchedule`.split(" ")) {
     const { command } = eventOperation(name).rule;
-    assert.ok(namedOperations.has(command), command);
+    assert.ok(eventOperationsByAclName.has(command), command);
     assert.equal(allowed(`+${command}`, name), name);
   }
   assert.equal(eventOperation("toString").rule.categories.includes("admin"), true);
@@ -76,7 +76,9 @@ test("eventOperations: +event.ack also allows nack, postpone and extend, unless 
     extend: ruleOf("extendEncoded", ["id"]),
   };
   for (const [rules, answers] of rows) {
-    const state = rules.split(" ").reduce((each, rule) => applyRule(each, rule, names), newUser);
+    const state = rules
+      .split(" ")
+      .reduce((each, rule) => applyRule(each, rule, names), newUserState);
     const access = new Access(state);
     const nothing = { keys: [], reads: true, writes: true, channels: [], arePatterns: false };
     const found = Object.entries(calls).filter(([, request]) => {

@@ -1,66 +1,79 @@
 /** The operation table for events, topics, groups and schedules. */
 import type { RequestedCommand } from "../auth/access-request.ts";
-import { anything, func, int32, integer, number, onOff, optional, text } from "../common/shape.ts";
+import {
+  anyValue,
+  func,
+  int32,
+  integer,
+  number,
+  flagOrBit,
+  optional,
+  text,
+} from "../common/shape.ts";
 import type { EncodedEventsApi, GuardedEventsApi } from "../events/encoded-events.ts";
-import type { EventTakes } from "../events/event-take.ts";
+import type { EventPollingApi } from "../events/event-take.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
 import { nackOptions } from "../events/nack-options.ts";
 import { isReplacing } from "../events/publish-options.ts";
-import { counted, eventsEntry, fieldsText } from "./audit-texts.ts";
-import { atOnce, checkedBy, takes } from "./check-calls.ts";
-import type { Rows } from "./check-calls.ts";
+import { countWithNoun, eventsAuditEntry, formatAuditFields } from "./audit-texts.ts";
+import { returnsSynchronously, withArgumentChecks, takesArguments } from "./check-calls.ts";
+import type { CallSignatures } from "./check-calls.ts";
 import * as shapes from "./event-arguments.ts";
 import {
-  answering,
-  audited,
-  encoded,
-  listed,
-  named,
-  none,
-  row,
-  scanned,
-  selected,
+  defineDeliveryOperation,
+  typedAudit,
+  topicsOfEncoded,
+  topicsOfEvents,
+  topicAtArgument,
+  noTopics,
+  defineEventOperation,
+  lastScannedEvents,
+  topicOfRequest,
 } from "./event-row.ts";
-import type { EventFacts, EventOperation, TopicsOf } from "./event-row.ts";
-import { fieldOf, ruleOf } from "./operation.ts";
-import type { Arguments } from "./operation.ts";
+import type { EventOperationSpec, EventOperation, TopicExtractor } from "./event-row.ts";
+import { fieldOf, parseCommandRule } from "./operation.ts";
+import type { OperationArguments } from "./operation.ts";
 
-const look = (command: string) => ruleOf(`${command} read event slow observe`);
-const change = (command: string) => ruleOf(`${command} write event slow`);
-const manage = (command: string) => ruleOf(`${command} write event admin dangerous slow`);
+const readRule = (command: string) => parseCommandRule(`${command} read event slow observe`);
+const writeRule = (command: string) => parseCommandRule(`${command} write event slow`);
+const adminRule = (command: string) =>
+  parseCommandRule(`${command} write event admin dangerous slow`);
 /**
  * The rule for routine maintenance of schedules, groups and dead letters. +@admin also allows it.
  */
-const tend = (command: string) => ({ ...change(command), rules: ["+@admin", "+@dangerous"] });
+const maintenanceRule = (command: string) => ({
+  ...writeRule(command),
+  rules: ["+@admin", "+@dangerous"],
+});
 /** A user who may acknowledge may also nack, postpone and extend, unless denied by name. */
-const answer = (command: string) => ({ ...change(command), rules: ["+event.ack"] });
+const settleRule = (command: string) => ({ ...writeRule(command), rules: ["+event.ack"] });
 
 /** Users who may read and change events may consume them, too. */
-export const consumption = {
+export const consumePermissions = {
   amountsTo: [
     ["read", "event"],
     ["write", "event"],
   ],
 } as const;
 
-const publish = change("event.publish");
-const cancel = change("event.cancel");
-const reschedule = change("event.reschedule");
-const replay = look("event.replay");
-const seek = tend("seekgroup");
-const subscribe = { ...ruleOf("event.subscribe event slow"), ...consumption };
+const publish = writeRule("event.publish");
+const cancel = writeRule("event.cancel");
+const reschedule = writeRule("event.reschedule");
+const replay = readRule("event.replay");
+const seek = maintenanceRule("seekgroup");
+const subscribe = { ...parseCommandRule("event.subscribe event slow"), ...consumePermissions };
 
 const publishOptions = optional(shapes.publishOptions);
-const published = takes({ event: anything, options: publishOptions });
-const ofSelector = takes({ selector: shapes.selector });
-const moved = takes({ selector: shapes.selector, at: integer });
-const ofSomeTopic = takes({ topic: optional(text) });
-const ofEvent = takes({ topic: text, id: text });
+const published = takesArguments({ event: anyValue, options: publishOptions });
+const ofSelector = takesArguments({ selector: shapes.selector });
+const moved = takesArguments({ selector: shapes.selector, at: integer });
+const ofSomeTopic = takesArguments({ topic: optional(text) });
+const ofEvent = takesArguments({ topic: text, id: text });
 const ofSchedule = { topic: text, name: text };
 const ofGroup = { group: text, topic: text };
-const ofDeadLetters = takes({ selector: shapes.deadLetterSelector });
-const ofReplay = atOnce(takes({ options: shapes.replayOptions }));
+const ofDeadLetters = takesArguments({ selector: shapes.deadLetterSelector });
+const ofReplay = returnsSynchronously(takesArguments({ options: shapes.replayOptions }));
 
 const custom = { at: "custom" } as const;
 const meta = { at: "meta" } as const;
@@ -68,13 +81,13 @@ const atTopic = { at: "topic", merge: "custom" } as const;
 /** A divided topic has no schedules, so all its shards return the same response. */
 const ofSchedules = { at: "topic", merge: "first" } as const;
 
-const publishing: EventFacts = {
+const publishing: EventOperationSpec = {
   ...custom,
   takes: published,
   includes: ([, options]) => (isReplacing(fieldOf(options, "replace")) ? [cancel] : []),
 };
 
-function seeking([options]: Arguments): readonly RequestedCommand[] {
+function seeking([options]: OperationArguments): readonly RequestedCommand[] {
   const isShared = (fieldOf(options, "group") ?? "") !== "";
   return isShared && fieldOf(options, "replay") === true ? [seek] : [];
 }
@@ -82,219 +95,255 @@ function seeking([options]: Arguments): readonly RequestedCommand[] {
 const verb = (isPaused: boolean): string => (isPaused ? "paused" : "resumed");
 
 const events = {
-  publish: row(publish, selected, publishing),
-  publishBatch: row(publish, listed, {
+  publish: defineEventOperation(publish, topicOfRequest, publishing),
+  publishBatch: defineEventOperation(publish, topicsOfEvents, {
     ...publishing,
-    takes: takes({ events: shapes.eventList, options: publishOptions }),
+    takes: takesArguments({ events: shapes.eventList, options: publishOptions }),
   }),
-  subscribe: row(subscribe, selected, {
+  subscribe: defineEventOperation(subscribe, topicOfRequest, {
     ...meta,
-    takes: atOnce(takes({ options: shapes.subscribeOptions })),
+    takes: returnsSynchronously(takesArguments({ options: shapes.subscribeOptions })),
     includes: seeking,
   }),
-  work: row(subscribe, selected, {
+  work: defineEventOperation(subscribe, topicOfRequest, {
     ...meta,
-    takes: atOnce(takes({ options: shapes.workOptions, handler: func })),
+    takes: returnsSynchronously(takesArguments({ options: shapes.workOptions, handler: func })),
     includes: seeking,
   }),
-  replay: row(replay, selected, { ...custom, takes: ofReplay }),
-  cancel: row(cancel, selected, { ...custom, takes: ofSelector }),
-  cancelEvents: row(cancel, selected, {
+  replay: defineEventOperation(replay, topicOfRequest, { ...custom, takes: ofReplay }),
+  cancel: defineEventOperation(cancel, topicOfRequest, { ...custom, takes: ofSelector }),
+  cancelEvents: defineEventOperation(cancel, topicOfRequest, {
     ...atTopic,
     takes: ofSelector,
-    audit: audited<"cancelEvents">(([selector], { changed }, actor) => {
-      return eventsEntry({ selector, count: changed }, actor);
+    audit: typedAudit<"cancelEvents">(([selector], { changed }, actor) => {
+      return eventsAuditEntry({ selector, count: changed }, actor);
     }),
   }),
-  reschedule: row(reschedule, selected, { ...custom, takes: moved }),
-  rescheduleEvents: row(reschedule, selected, {
+  reschedule: defineEventOperation(reschedule, topicOfRequest, { ...custom, takes: moved }),
+  rescheduleEvents: defineEventOperation(reschedule, topicOfRequest, {
     ...atTopic,
     takes: moved,
-    audit: audited<"rescheduleEvents">(([selector, at], { changed }, actor) => {
-      return eventsEntry({ selector, count: changed, at }, actor);
+    audit: typedAudit<"rescheduleEvents">(([selector, at], { changed }, actor) => {
+      return eventsAuditEntry({ selector, count: changed, at }, actor);
     }),
   }),
-  get: row(look("event.get"), named(0), { ...atTopic, takes: ofEvent }),
-  eventState: row(look("event.state"), named(0), { ...atTopic, takes: ofEvent }),
-  listPending: row(look("event.pending"), selected, {
+  get: defineEventOperation(readRule("event.get"), topicAtArgument(0), {
     ...atTopic,
-    takes: takes({ query: shapes.pendingQuery }),
+    takes: ofEvent,
+  }),
+  eventState: defineEventOperation(readRule("event.state"), topicAtArgument(0), {
+    ...atTopic,
+    takes: ofEvent,
+  }),
+  listPending: defineEventOperation(readRule("event.pending"), topicOfRequest, {
+    ...atTopic,
+    takes: takesArguments({ query: shapes.pendingQuery }),
   }),
 };
 
-const policyTopics: TopicsOf = ([topic, policy]) => {
+const policyTopics: TopicExtractor = ([topic, policy]) => {
   return [topic, fieldOf(policy, "deadLetterTopic")].filter((each) => typeof each === "string");
 };
 
 const results = {
-  result: row(ruleOf("event.result read event slow observe blocking"), named(0), {
-    ...custom,
-    takes: takes({ topic: text, id: text, options: optional(shapes.resultOptions) }),
-  }),
+  result: defineEventOperation(
+    parseCommandRule("event.result read event slow observe blocking"),
+    topicAtArgument(0),
+    {
+      ...custom,
+      takes: takesArguments({ topic: text, id: text, options: optional(shapes.resultOptions) }),
+    },
+  ),
   reportProgress: {
-    ...answering(answer("event.progress")),
-    ...takes({ deliveryId: text, progress: text }),
+    ...defineDeliveryOperation(settleRule("event.progress")),
+    ...takesArguments({ deliveryId: text, progress: text }),
     isUnlimited: false,
   },
   // This operation is not audited, because every worker sets the policy when it starts.
-  setFailurePolicy: row(tend("setfailurepolicy"), policyTopics, {
+  setFailurePolicy: defineEventOperation(maintenanceRule("setfailurepolicy"), policyTopics, {
     ...custom,
     merge: "first",
-    takes: takes({ topic: text, policy: shapes.failurePolicy }),
+    takes: takesArguments({ topic: text, policy: shapes.failurePolicy }),
     includes: (args) => (policyTopics(args).length > 1 ? [publish] : []),
   }),
-  getBatch: row(look("getbatch"), none, { ...custom, takes: takes({ id: text }) }),
-  listBatchChildren: row(look("listbatchchildren"), none, {
+  getBatch: defineEventOperation(readRule("getbatch"), noTopics, {
     ...custom,
-    takes: takes({ query: shapes.batchChildrenQuery }),
+    takes: takesArguments({ id: text }),
+  }),
+  listBatchChildren: defineEventOperation(readRule("listbatchchildren"), noTopics, {
+    ...custom,
+    takes: takesArguments({ query: shapes.batchChildrenQuery }),
   }),
 };
 
 const deadLetters = {
-  listDeadLetters: row(look("listdeadletters"), selected, {
+  listDeadLetters: defineEventOperation(readRule("listdeadletters"), topicOfRequest, {
     ...atTopic,
-    takes: takes({ query: shapes.deadLetterQuery }),
+    takes: takesArguments({ query: shapes.deadLetterQuery }),
   }),
-  redriveDeadLetters: row(tend("redrivedeadletters"), selected, {
+  redriveDeadLetters: defineEventOperation(maintenanceRule("redrivedeadletters"), topicOfRequest, {
     takes: ofDeadLetters,
     at: "topic",
     merge: "sum",
-    audit: audited<"redriveDeadLetters">(([{ topic, group, ids }], count) => {
-      const detail = counted(count, "dead letter");
+    audit: typedAudit<"redriveDeadLetters">(([{ topic, group, ids }], count) => {
+      const detail = countWithNoun(count, "dead letter");
       return count > 0 && { operation: "delivered dead letters again", topic, group, ids, detail };
     }),
   }),
-  purgeDeadLetters: row(manage("purgedeadletters"), selected, {
+  purgeDeadLetters: defineEventOperation(adminRule("purgedeadletters"), topicOfRequest, {
     takes: ofDeadLetters,
     at: "topic",
     merge: "sum",
-    audit: audited<"purgeDeadLetters">(([{ topic, group, ids }], count) => {
-      const detail = counted(count, "dead letter");
+    audit: typedAudit<"purgeDeadLetters">(([{ topic, group, ids }], count) => {
+      const detail = countWithNoun(count, "dead letter");
       return count > 0 && { operation: "purged dead letters", topic, group, ids, detail };
     }),
   }),
 };
 
 const schedules = {
-  schedule: row(tend("schedule"), selected, {
+  schedule: defineEventOperation(maintenanceRule("schedule"), topicOfRequest, {
     ...ofSchedules,
     ...custom,
-    takes: takes({ schedule: shapes.schedule }),
+    takes: takesArguments({ schedule: shapes.schedule }),
     includes: () => [publish],
-    audit: audited<"schedule">(([{ topic, name, cron }]) => {
+    audit: typedAudit<"schedule">(([{ topic, name, cron }]) => {
       return { operation: "set the schedule", topic, detail: `${name}: ${cron}` };
     }),
   }),
-  listSchedules: row(look("listschedules"), named(0), {
+  listSchedules: defineEventOperation(readRule("listschedules"), topicAtArgument(0), {
     ...ofSchedules,
     ...custom,
     takes: ofSomeTopic,
   }),
-  pauseSchedule: row(tend("pauseschedule"), named(0), {
+  pauseSchedule: defineEventOperation(maintenanceRule("pauseschedule"), topicAtArgument(0), {
     ...ofSchedules,
-    takes: takes({ ...ofSchedule, paused: onOff }),
-    audit: audited<"pauseSchedule">(([topic, name, isPaused]) => {
+    takes: takesArguments({ ...ofSchedule, paused: flagOrBit }),
+    audit: typedAudit<"pauseSchedule">(([topic, name, isPaused]) => {
       return { operation: `${verb(isPaused)} the schedule`, topic, detail: name };
     }),
   }),
-  runSchedule: row(tend("runschedule"), named(0), {
+  runSchedule: defineEventOperation(maintenanceRule("runschedule"), topicAtArgument(0), {
     ...ofSchedules,
-    takes: takes(ofSchedule),
+    takes: takesArguments(ofSchedule),
     includes: () => [publish],
-    audit: audited<"runSchedule">(([topic, name], { id }) => {
+    audit: typedAudit<"runSchedule">(([topic, name], { id }) => {
       return { operation: "ran the schedule", topic, ids: [id], detail: name };
     }),
   }),
-  deleteSchedule: row(tend("deleteschedule"), named(0), {
+  deleteSchedule: defineEventOperation(maintenanceRule("deleteschedule"), topicAtArgument(0), {
     ...ofSchedules,
-    takes: takes(ofSchedule),
-    audit: audited<"deleteSchedule">(([topic, name], isDone) => {
+    takes: takesArguments(ofSchedule),
+    audit: typedAudit<"deleteSchedule">(([topic, name], isDone) => {
       return isDone && { operation: "deleted the schedule", topic, detail: name };
     }),
   }),
-  previewSchedule: row(look("previewschedule"), none, {
+  previewSchedule: defineEventOperation(readRule("previewschedule"), noTopics, {
     ...meta,
-    takes: takes({ schedule: shapes.previewed, options: optional(shapes.previewOptions) }),
+    takes: takesArguments({
+      schedule: shapes.previewedSchedule,
+      options: optional(shapes.previewOptions),
+    }),
   }),
 };
 
 const topics = {
-  configureTopic: row(manage("configuretopic"), named(0), {
-    takes: takes({ topic: text, settings: shapes.topicSettings }),
+  configureTopic: defineEventOperation(adminRule("configuretopic"), topicAtArgument(0), {
+    takes: takesArguments({ topic: text, settings: shapes.topicSettings }),
     at: "custom",
     merge: "topic",
-    audit: audited<"configureTopic">(([topic, settings]) => {
-      return { operation: "configured the topic", topic, detail: fieldsText(settings) };
+    audit: typedAudit<"configureTopic">(([topic, settings]) => {
+      return { operation: "configured the topic", topic, detail: formatAuditFields(settings) };
     }),
   }),
-  pauseTopic: row(manage("pausetopic"), named(0), {
-    takes: takes({ topic: text, paused: onOff }),
+  pauseTopic: defineEventOperation(adminRule("pausetopic"), topicAtArgument(0), {
+    takes: takesArguments({ topic: text, paused: flagOrBit }),
     at: "topic",
     merge: "topic",
-    audit: audited<"pauseTopic">(([topic, isPaused]) => {
+    audit: typedAudit<"pauseTopic">(([topic, isPaused]) => {
       return { operation: `${verb(isPaused)} the topic`, topic };
     }),
   }),
-  deleteTopic: row(manage("deletetopic"), named(0), {
+  deleteTopic: defineEventOperation(adminRule("deletetopic"), topicAtArgument(0), {
     ...custom,
-    takes: takes({ topic: text }),
-    audit: audited<"deleteTopic">(([topic], isDone) => {
+    takes: takesArguments({ topic: text }),
+    audit: typedAudit<"deleteTopic">(([topic], isDone) => {
       return isDone && { operation: "deleted the topic", topic };
     }),
   }),
-  listTopics: row(look("listtopics"), none, { ...custom, takes: takes() }),
-  listPartitions: row(look("listpartitions"), named(0), { ...custom, takes: ofSomeTopic }),
-  schedulerStatus: row(look("schedulerstatus"), none, {
+  listTopics: defineEventOperation(readRule("listtopics"), noTopics, {
     ...custom,
-    takes: takes({ partition: optional(int32) }),
+    takes: takesArguments(),
   }),
-  runRetention: row(manage("runretention"), selected, {
+  listPartitions: defineEventOperation(readRule("listpartitions"), topicAtArgument(0), {
     ...custom,
-    takes: takes({ options: optional(shapes.retentionOptions) }),
+    takes: ofSomeTopic,
+  }),
+  schedulerStatus: defineEventOperation(readRule("schedulerstatus"), noTopics, {
+    ...custom,
+    takes: takesArguments({ partition: optional(int32) }),
+  }),
+  runRetention: defineEventOperation(adminRule("runretention"), topicOfRequest, {
+    ...custom,
+    takes: takesArguments({ options: optional(shapes.retentionOptions) }),
     isForAll: true,
-    audit: audited<"runRetention">(([{ topic } = {}], { eventsRemoved }) => {
-      const detail = counted(eventsRemoved, "event");
+    audit: typedAudit<"runRetention">(([{ topic } = {}], { eventsRemoved }) => {
+      const detail = countWithNoun(eventsRemoved, "event");
       return eventsRemoved > 0 && { operation: "removed old events", topic, detail };
     }),
   }),
 };
 
 const groups = {
-  createGroup: row(tend("creategroup"), named(1), { ...atTopic, takes: takes(ofGroup) }),
-  getGroup: row(look("getgroup"), none, { ...custom, takes: takes({ group: text }) }),
-  listGroups: row(look("listgroups"), named(0), { ...custom, takes: ofSomeTopic }),
-  deleteGroup: row(tend("deletegroup"), named(1), {
+  createGroup: defineEventOperation(maintenanceRule("creategroup"), topicAtArgument(1), {
     ...atTopic,
-    takes: takes(ofGroup),
-    audit: audited<"deleteGroup">(([group, topic], isDone) => {
+    takes: takesArguments(ofGroup),
+  }),
+  getGroup: defineEventOperation(readRule("getgroup"), noTopics, {
+    ...custom,
+    takes: takesArguments({ group: text }),
+  }),
+  listGroups: defineEventOperation(readRule("listgroups"), topicAtArgument(0), {
+    ...custom,
+    takes: ofSomeTopic,
+  }),
+  deleteGroup: defineEventOperation(maintenanceRule("deletegroup"), topicAtArgument(1), {
+    ...atTopic,
+    takes: takesArguments(ofGroup),
+    audit: typedAudit<"deleteGroup">(([group, topic], isDone) => {
       return isDone && { operation: "deleted the group", topic, group };
     }),
   }),
-  pauseGroup: row(tend("pausegroup"), named(1), {
-    takes: takes({ ...ofGroup, paused: onOff }),
+  pauseGroup: defineEventOperation(maintenanceRule("pausegroup"), topicAtArgument(1), {
+    takes: takesArguments({ ...ofGroup, paused: flagOrBit }),
     at: "topic",
     merge: "group",
-    audit: audited<"pauseGroup">(([group, topic, isPaused]) => {
+    audit: typedAudit<"pauseGroup">(([group, topic, isPaused]) => {
       return { operation: `${verb(isPaused)} the group`, topic, group };
     }),
   }),
-  limitGroup: row(tend("limitgroup"), named(1), {
-    takes: takes({ ...ofGroup, limits: shapes.groupLimits }),
+  limitGroup: defineEventOperation(maintenanceRule("limitgroup"), topicAtArgument(1), {
+    takes: takesArguments({ ...ofGroup, limits: shapes.groupLimits }),
     at: "custom",
     merge: "group",
-    audit: audited<"limitGroup">(([group, topic, limits]) => {
-      return { operation: "limited the group", topic, group, detail: fieldsText(limits) };
+    audit: typedAudit<"limitGroup">(([group, topic, limits]) => {
+      return { operation: "limited the group", topic, group, detail: formatAuditFields(limits) };
     }),
   }),
-  listBlockedKeys: row(look("listblockedkeys"), selected, {
+  listBlockedKeys: defineEventOperation(readRule("listblockedkeys"), topicOfRequest, {
     ...atTopic,
-    takes: takes({ query: shapes.blockedKeysQuery }),
+    takes: takesArguments({ query: shapes.blockedKeysQuery }),
   }),
-  seekGroup: row(seek, named(1), {
+  seekGroup: defineEventOperation(seek, topicAtArgument(1), {
     ...atTopic,
-    takes: takes({ ...ofGroup, to: shapes.seekTarget }),
-    audit: audited<"seekGroup">(([group, topic, to]) => {
-      return { operation: "moved the position of the group", topic, group, detail: fieldsText(to) };
+    takes: takesArguments({ ...ofGroup, to: shapes.seekTarget }),
+    audit: typedAudit<"seekGroup">(([group, topic, to]) => {
+      return {
+        operation: "moved the position of the group",
+        topic,
+        group,
+        detail: formatAuditFields(to),
+      };
     }),
   }),
 };
@@ -319,77 +368,87 @@ export const plainEventOperations: Readonly<Record<string, EventOperation>> = Ob
 );
 
 /** The defaults for encoded operations, whose arguments the protocols validate while decoding. */
-const raw: EventFacts = { ...custom, takes: takes() };
-const take = { ...ruleOf("event.take event blocking slow"), ...consumption };
+const raw: EventOperationSpec = { ...custom, takes: takesArguments() };
+const take = { ...parseCommandRule("event.take event blocking slow"), ...consumePermissions };
 
 /** The operations that settle or extend a delivery. */
-export const answers = {
-  ack: answering(change("event.ack")),
-  nack: answering(answer("event.nack")),
-  postpone: answering(answer("event.postpone")),
-  extend: answering(answer("event.extend")),
+export const deliveryOperations = {
+  ack: defineDeliveryOperation(writeRule("event.ack")),
+  nack: defineDeliveryOperation(settleRule("event.nack")),
+  postpone: defineDeliveryOperation(settleRule("event.postpone")),
+  extend: defineDeliveryOperation(settleRule("event.extend")),
 };
 
-function answerOf(outcome: unknown): EventOperation {
-  if (fieldOf(outcome, "ok") !== false) return answers.ack;
-  return fieldOf(outcome, "isPostponed") === true ? answers.postpone : answers.nack;
+function operationOfOutcome(outcome: unknown): EventOperation {
+  if (fieldOf(outcome, "ok") !== false) return deliveryOperations.ack;
+  return fieldOf(outcome, "isPostponed") === true
+    ? deliveryOperations.postpone
+    : deliveryOperations.nack;
 }
 
 /** All event operations, including those that protocols call with encoded events. */
 export const eventOperations = {
   ...libraryEventOperations,
-  publishEncoded: row(publish, encoded(false), publishing),
-  publishBatchEncoded: row(publish, encoded(true), {
+  publishEncoded: defineEventOperation(publish, topicsOfEncoded(false), publishing),
+  publishBatchEncoded: defineEventOperation(publish, topicsOfEncoded(true), {
     ...raw,
-    includes: () => (scanned.replace ? [cancel] : []),
+    includes: () => (lastScannedEvents.replace ? [cancel] : []),
   }),
-  subscribeEncoded: row(subscribe, selected, { ...raw, includes: seeking }),
-  takeEncoded: row(take, selected, { ...raw, takes: atOnce(takes()) }),
-  replayEncoded: row(replay, selected, { ...raw, takes: ofReplay }),
-  settleEncoded: { ...answers.ack, needs: (args, place) => answerOf(args[1]).needs(args, place) },
-  extendEncoded: answers.extend,
+  subscribeEncoded: defineEventOperation(subscribe, topicOfRequest, { ...raw, includes: seeking }),
+  takeEncoded: defineEventOperation(take, topicOfRequest, {
+    ...raw,
+    takes: returnsSynchronously(takesArguments()),
+  }),
+  replayEncoded: defineEventOperation(replay, topicOfRequest, { ...raw, takes: ofReplay }),
+  settleEncoded: {
+    ...deliveryOperations.ack,
+    needs: (args, place) => operationOfOutcome(args[1]).needs(args, place),
+  },
+  extendEncoded: deliveryOperations.extend,
 } satisfies Record<EventOperationName, EventOperation>;
 
 export type EventOperationName = Exclude<
-  keyof (EventsApi & EncodedEventsApi & EventTakes),
+  keyof (EventsApi & EncodedEventsApi & EventPollingApi),
   keyof GuardedEventsApi
 >;
 
 /** Returns the operation with this name. A name missing from the table requires @admin. */
 export function eventOperation(name: string): EventOperation {
   if (Object.hasOwn(eventOperations, name)) return eventOperations[name as EventOperationName];
-  return row(manage(name), none, raw);
+  return defineEventOperation(adminRule(name), noTopics, raw);
 }
 
 /** The operations that are not RESP commands, keyed by their names in ACL rules. */
-export const namedOperations: ReadonlyMap<string, EventOperation> = new Map(
+export const eventOperationsByAclName: ReadonlyMap<string, EventOperation> = new Map(
   Object.values(eventOperations)
     .filter(({ rule }) => !rule.command.includes("."))
     .map((operation) => [operation.rule.command, operation]),
 );
 
-export const checkedEvents = checkedBy<EventsApi>("events", libraryEventOperations);
+export const checkedEvents = withArgumentChecks<EventsApi>("events", libraryEventOperations);
 
 /**
  * The event signatures in an async transaction. Methods that return counts are omitted, because the
  * counts are unknown until commit.
  */
-export const remoteEventScopeRows: Rows<Omit<EventsScope, "cancelEvents" | "rescheduleEvents">> = {
+export const remoteEventScopeSignatures: CallSignatures<
+  Omit<EventsScope, "cancelEvents" | "rescheduleEvents">
+> = {
   publish: published,
-  startBatch: takes({ batch: shapes.batch }),
+  startBatch: takesArguments({ batch: shapes.batch }),
   cancel: ofSelector,
   reschedule: moved,
-  ack: takes({ delivery: shapes.delivery, options: anything }),
-  nack: takes({
+  ack: takesArguments({ delivery: shapes.delivery, options: anyValue }),
+  nack: takesArguments({
     delivery: shapes.delivery,
-    error: optional(anything),
+    error: optional(anyValue),
     options: optional(nackOptions),
   }),
-  postpone: takes({ delivery: shapes.delivery, delayMs: number }),
+  postpone: takesArguments({ delivery: shapes.delivery, delayMs: number }),
 };
 
-export const eventScopeRows: Rows<EventsScope> = {
-  ...remoteEventScopeRows,
+export const eventScopeSignatures: CallSignatures<EventsScope> = {
+  ...remoteEventScopeSignatures,
   cancelEvents: ofSelector,
   rescheduleEvents: moved,
 };

@@ -6,12 +6,12 @@
 import { isBytes } from "../../base/any-realm.ts";
 import { EventList } from "../../models/events/messages/event-list.ts";
 import type { AccessRequest, RequestedCommand } from "../auth/access-request.ts";
-import { binary } from "../auth/binary.ts";
+import { toBinaryString } from "../auth/binary.ts";
 import type { Actor, AuditEntry } from "../auth/change-log.ts";
 import type { EventsApi } from "../events/events-api.ts";
-import type { Row } from "./check-calls.ts";
-import { fieldOf, requestIn } from "./operation.ts";
-import type { Arguments, Operation } from "./operation.ts";
+import type { CallSignature } from "./check-calls.ts";
+import { fieldOf, namespaceAccessRequest } from "./operation.ts";
+import type { OperationArguments, Operation } from "./operation.ts";
 
 /**
  * Where an operation runs when there are several shards (sharding/topics/routed-events.ts).
@@ -20,40 +20,44 @@ import type { Arguments, Operation } from "./operation.ts";
  *   meta     on the meta shard
  *   custom   the router has a method for it
  */
-export type Placement = "topic" | "meta" | "custom";
+export type EventRouting = "topic" | "meta" | "custom";
 
 /** How the results from the shards of a divided topic are combined (divided-topic.ts). */
-export type Merge = "first" | "sum" | "topic" | "group" | "custom";
+export type MergeStrategy = "first" | "sum" | "topic" | "group" | "custom";
 
-export interface EventFacts {
-  readonly takes: Row;
-  readonly at: Placement;
+export interface EventOperationSpec {
+  readonly takes: CallSignature;
+  readonly at: EventRouting;
   /** How to combine per-shard results. It is required if `at` is "topic". */
-  readonly merge?: Merge;
+  readonly merge?: MergeStrategy;
   readonly audit?: Operation["audit"];
   /**
    * Returns the commands whose work this operation includes. Denying one by name denies this
    * operation too.
    */
-  readonly includes?: (args: Arguments) => readonly RequestedCommand[];
+  readonly includes?: (args: OperationArguments) => readonly RequestedCommand[];
   /** True if the operation changes all topics when no topic is given. */
   readonly isForAll?: boolean;
 }
 
-export interface EventOperation extends Operation, Pick<EventFacts, "at" | "merge"> {
-  readonly topics: TopicsOf;
+export interface EventOperation extends Operation, Pick<EventOperationSpec, "at" | "merge"> {
+  readonly topics: TopicExtractor;
 }
 
-export type TopicsOf = (args: Arguments) => readonly string[];
+export type TopicExtractor = (args: OperationArguments) => readonly string[];
 
-export function row(rule: RequestedCommand, topics: TopicsOf, facts: EventFacts): EventOperation {
+export function defineEventOperation(
+  rule: RequestedCommand,
+  topics: TopicExtractor,
+  facts: EventOperationSpec,
+): EventOperation {
   const { takes, includes, isForAll, audit, ...routing } = facts;
   const writes = rule.categories.includes("write");
   const needs: Operation["needs"] = (args, { namespace }) => {
-    const keys = topics(args).map(binary);
+    const keys = topics(args).map(toBinaryString);
     const changesAllTopics = isForAll === true && keys.length === 0;
     const more = { keysAreTopics: true, changesAllTopics, includes: includes?.(args) ?? [] };
-    return [{ ...requestIn(namespace, rule), keys, ...more }];
+    return [{ ...namespaceAccessRequest(namespace, rule), keys, ...more }];
   };
   const own = { rule, topics, writes: () => writes, needs };
   return { ...takes, ...routing, ...(audit && { audit }), ...own };
@@ -63,20 +67,29 @@ export function row(rule: RequestedCommand, topics: TopicsOf, facts: EventFacts)
  * Defines an operation on the delivery whose id is the first argument. Either permission on its
  * topic is enough: read, which consumers have, or write, which allows cancelling the event anyway.
  */
-export function answering(rule: RequestedCommand): EventOperation {
+export function defineDeliveryOperation(rule: RequestedCommand): EventOperation {
   const needs: Operation["needs"] = (args, { namespace, topicOfDelivery }) => {
-    const request: AccessRequest = { ...requestIn(namespace, rule), keysAreTopics: true };
+    const request: AccessRequest = {
+      ...namespaceAccessRequest(namespace, rule),
+      keysAreTopics: true,
+    };
     const delivery = typeof args[0] === "string" ? topicOfDelivery?.(args[0]) : undefined;
     if (delivery === undefined) return [request];
-    const uses = [{ key: binary(delivery.topic), reads: false, writes: false }];
-    return [{ ...request, uses, namespaces: [...request.namespaces, binary(delivery.namespace)] }];
+    const uses = [{ key: toBinaryString(delivery.topic), reads: false, writes: false }];
+    return [
+      { ...request, uses, namespaces: [...request.namespaces, toBinaryString(delivery.namespace)] },
+    ];
   };
   const takes = { names: [], shapes: [], isAtOnce: false };
-  return { ...row(rule, none, { takes, at: "custom" }), needs, isUnlimited: true };
+  return {
+    ...defineEventOperation(rule, noTopics, { takes, at: "custom" }),
+    needs,
+    isUnlimited: true,
+  };
 }
 
 /** Gives an audit callback the argument and result types of the named operation. */
-export function audited<Name extends keyof EventsApi>(
+export function typedAudit<Name extends keyof EventsApi>(
   entryOf: (
     args: Parameters<EventsApi[Name]>,
     result: Awaited<ReturnType<EventsApi[Name]>>,
@@ -88,37 +101,43 @@ export function audited<Name extends keyof EventsApi>(
   return entryOf as unknown as Operation["audit"];
 }
 
-export const none: TopicsOf = () => [];
+export const noTopics: TopicExtractor = () => [];
 
 /**
  * Takes the topic from argument `at`. If it is absent, the operation covers the whole namespace.
  */
-export const named = (at: number): TopicsOf => {
+export const topicAtArgument = (at: number): TopicExtractor => {
   return (args) => (typeof args[at] === "string" ? [args[at]] : []);
 };
 
 /** Takes the topic from the `topic` field of the first argument. */
-export const selected: TopicsOf = ([request]) => {
+export const topicOfRequest: TopicExtractor = ([request]) => {
   const topic = fieldOf(request, "topic");
   return typeof topic === "string" ? [topic] : [];
 };
 
-export const listed: TopicsOf = ([events]) => {
-  return Array.isArray(events) ? events.flatMap((each: unknown) => selected([each])) : [];
+export const topicsOfEvents: TopicExtractor = ([events]) => {
+  return Array.isArray(events) ? events.flatMap((each: unknown) => topicOfRequest([each])) : [];
 };
 
-/** The events that encoded() scanned most recently. */
-export const scanned = new EventList();
-export const encoded = (isBatch: boolean): TopicsOf => {
+/** The events that topicsOfEncoded() scanned most recently. */
+export const lastScannedEvents = new EventList();
+export const topicsOfEncoded = (isBatch: boolean): TopicExtractor => {
   return ([bytes]) => {
     if (!isBytes(bytes)) return [];
-    if (isBatch) scanned.scanBatch(bytes);
-    else scanned.scanOne(bytes);
+    if (isBatch) lastScannedEvents.scanBatch(bytes);
+    else lastScannedEvents.scanOne(bytes);
     const topics = new Set<string>();
-    for (let i = 0; i < scanned.count; i++) {
+    for (let i = 0; i < lastScannedEvents.count; i++) {
       // Invalid events can be skipped here, because publishing them fails anyway.
-      if (scanned.error[i] !== 0) continue;
-      topics.add(scanned.bytes.toString("utf8", scanned.topicStart[i], scanned.topicEnd[i]));
+      if (lastScannedEvents.error[i] !== 0) continue;
+      topics.add(
+        lastScannedEvents.bytes.toString(
+          "utf8",
+          lastScannedEvents.topicStart[i],
+          lastScannedEvents.topicEnd[i],
+        ),
+      );
     }
     return [...topics];
   };

@@ -2,16 +2,20 @@
 import type { AccessRequest, Denial } from "../auth/access-request.ts";
 import { requireAccess } from "../auth/request-auth.ts";
 import type { Account } from "../auth/users.ts";
-import type { Arguments, Operation, Place } from "./operation.ts";
+import type { OperationArguments, Operation, OperationScope } from "./operation.ts";
 
 /** The user who calls an operation, and the scope in which it runs. */
-export interface Caller extends Place {
+export interface OperationCaller extends OperationScope {
   /** The user's account, or undefined if the server has no users. */
   readonly account: Account | undefined;
 }
 
 /** Throws PERMISSION_DENIED unless the caller may run the operation with these arguments. */
-export function gate(caller: Caller, operation: Operation, args: Arguments = []): void {
+export function authorizeOperation(
+  caller: OperationCaller,
+  operation: Operation,
+  args: OperationArguments = [],
+): void {
   const { account } = caller;
   if (account === undefined || account.access.isUnrestricted) return;
   for (const request of operation.needs(args, caller)) requireAccess(account, request);

@@ -7,19 +7,19 @@ import { getOrCreate } from "../../base/maps.ts";
 import type { EncodedEventsApi } from "../events/encoded-events.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import type { AccessRequest, RequestedCommand } from "../auth/access-request.ts";
-import { binary } from "../auth/binary.ts";
+import { toBinaryString } from "../auth/binary.ts";
 import { eventOperation, eventOperations } from "./event-operations.ts";
 import { refuseAccess } from "../auth/request-auth.ts";
-import { gate } from "./gate.ts";
-import type { Caller } from "./gate.ts";
-import type { Arguments, Operation } from "./operation.ts";
-import { shownAnswer, showsPayloads } from "./payload-rights.ts";
+import { authorizeOperation } from "./gate.ts";
+import type { OperationCaller } from "./gate.ts";
+import type { OperationArguments, Operation } from "./operation.ts";
+import { redactResponse, maySeePayloads } from "./payload-rights.ts";
 import type { Account } from "../auth/users.ts";
 
 /** The ACL command that governs access to a namespace's statistics. */
 const statsCommand: RequestedCommand = { command: "info", categories: ["read", "slow", "observe"] };
 
-export interface EventsUser extends Caller {
+export interface EventsUser extends OperationCaller {
   readonly account: Account;
 }
 
@@ -33,7 +33,8 @@ export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsAp
   const viewFor = (name: string): Partial<EventsApi & EncodedEventsApi> => {
     return getOrCreate(views, name, () => {
       const command = name === "countsOfTopics" ? statsCommand : eventOperation(name).rule;
-      const isShown = (topic: string) => user.account.access.mayShow(binary(topic), command);
+      const isShown = (topic: string) =>
+        user.account.access.mayShow(toBinaryString(topic), command);
       return events.withTopics?.(isShown) ?? events;
     });
   };
@@ -47,32 +48,32 @@ export function guardedEvents<Events extends Partial<EventsApi & EncodedEventsAp
       if (name === "countsOfTopics") return value.bind(shown);
       return (...args: readonly unknown[]): unknown => {
         try {
-          requireEvents(caller, String(name), args);
+          authorizeEventCall(caller, String(name), args);
         } catch (error) {
           if (eventOperation(String(name)).isAtOnce) throw error;
           return Promise.reject(error);
         }
         const answer: unknown = Reflect.apply(value, shown, args);
-        return shownAnswer(user.account.access, { operation: String(name), args }, answer);
+        return redactResponse(user.account.access, { operation: String(name), args }, answer);
       };
     },
   });
 }
 
 /** Throws PERMISSION_DENIED unless the user may call this member of the events interface. */
-export function requireEvents(user: EventsUser, name: string, args: Arguments): void {
+export function authorizeEventCall(user: EventsUser, name: string, args: OperationArguments): void {
   const { account } = user;
   const operation = eventOperation(name);
-  gate(user, operation, args);
+  authorizeOperation(user, operation, args);
   // replayEncoded() returns the stored bytes, so it cannot hide payloads.
   const [topic] = name === "replayEncoded" ? operation.topics(args) : [];
-  if (topic === undefined || showsPayloads(account.access, name, topic)) return;
+  if (topic === undefined || maySeePayloads(account.access, name, topic)) return;
   const hint = "it needs +@payloads";
   refuseAccess(account, { reason: "command", object: operation.rule.command, hint }, "command");
 }
 
 /** Returns an operation's access requests for the given topics, which are binary strings. */
-export function topicRequests(
+export function topicAccessRequests(
   operation: Operation,
   namespace: string,
   keys: readonly string[],
@@ -84,7 +85,7 @@ export function topicRequests(
 }
 
 /** Returns the permissions that a consumer must keep for as long as it is subscribed. */
-export function consumerRequests(topic: string, namespace: string): readonly AccessRequest[] {
+export function consumerAccessRequests(topic: string, namespace: string): readonly AccessRequest[] {
   const place = { namespace, topicOfDelivery: () => ({ topic, namespace }) };
   const { subscribeEncoded, settleEncoded } = eventOperations;
   return [...subscribeEncoded.needs([{ topic }], place), ...settleEncoded.needs([""], place)];

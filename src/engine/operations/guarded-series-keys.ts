@@ -7,17 +7,17 @@ import type { SeriesAccess } from "./series-access.ts";
 import { seriesCredentials } from "../series/access/series-credentials.ts";
 import type { SeriesKeys } from "../series/access/series-keys.ts";
 
-export type KeyOperations = Pick<SeriesKeys, "create" | "list" | "drop">;
+export type ApiKeyOperations = Pick<SeriesKeys, "create" | "list" | "drop">;
 
 /**
  * Wraps `keys` so that each call throws UNAUTHENTICATED or PERMISSION_DENIED for a
  * non-administrator.
  */
 export function guardedSeriesKeys(
-  keys: KeyOperations,
+  keys: ApiKeyOperations,
   access: Pick<SeriesAccess, "authenticate">,
   { header, client }: { readonly header: string | undefined; readonly client: string },
-): KeyOperations {
+): ApiKeyOperations {
   const check = (): void => {
     const caller = access.authenticate(seriesCredentials(new Map(), header), client);
     if (caller !== "nobody" && caller.isAdmin) return;

@@ -10,7 +10,7 @@ export interface ItemLimit {
 }
 
 /** Returns a TOO_LARGE error if `count` exceeds `max`, otherwise undefined. */
-export function tooManyItems(name: string, count: number, max = 0): CronosError | undefined {
+export function tooManyItemsError(name: string, count: number, max = 0): CronosError | undefined {
   if (max === 0 || count <= max) return undefined;
   const found = `${name} has ${count} keys, fields or other items: expected at most ${max}`;
   const advice = "split it, or raise --command-max-items (commandItemsMax in open())";

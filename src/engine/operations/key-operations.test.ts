@@ -1,14 +1,21 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { keyOperations, mapOperations } from "./key-operations.ts";
-import type { Row } from "./check-calls.ts";
+import type { CallSignature } from "./check-calls.ts";
 
 /** The name of the first argument that the row rejects. */
-function refused({ names, shapes }: Row, ...args: readonly unknown[]): string | undefined {
+function refused(
+  { names, shapes }: CallSignature,
+  ...args: readonly unknown[]
+): string | undefined {
   return names[shapes.findIndex((shape, at) => !shape.accepts(args[at]))];
 }
 
-const cases: readonly (readonly [row: Row, args: readonly unknown[], refused?: string])[] = [
+const cases: readonly (readonly [
+  row: CallSignature,
+  args: readonly unknown[],
+  refused?: string,
+])[] = [
   [keyOperations.get, [Buffer.from("a")]],
   [keyOperations.get, [5], "key"],
   [keyOperations.set, ["a", 5, { ex: 60, nx: true }]],

@@ -7,9 +7,9 @@ import { keyTypeNames } from "../../models/keys/key-types.ts";
 import { keySelectors } from "../../models/zmap/scan.ts";
 import { mutationKinds } from "../../models/zmap/mutations.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
-import { binary } from "../auth/binary.ts";
+import { toBinaryString } from "../auth/binary.ts";
 import { keyUses } from "../auth/key-use.ts";
-import { namespaceNeeds } from "../auth/namespace-access.ts";
+import { namespacePermissions } from "../auth/namespace-access.ts";
 import {
   bytes,
   fields,
@@ -19,11 +19,11 @@ import {
   listOf,
   number,
   oneOf,
-  onOff,
+  flagOrBit,
   optional,
-  ordinal,
+  nonNegativeInt32,
   recordOf,
-  refusalOf,
+  shapeError,
   signal,
   text,
   textOrNumber,
@@ -41,10 +41,16 @@ import type {
 import type { KeyScanOptions, KeysApi, KeySetOptions } from "../keys/keys-api.ts";
 import type { NamespacesApi } from "../keys/namespaces-api.ts";
 import type { ZMapApi, ZMapBounds, ZMapRange } from "../keys/zmap-api.ts";
-import { atOnce, checkedBy, takes, takesMany, withItems } from "./check-calls.ts";
-import type { Row } from "./check-calls.ts";
-import { fieldOf, requestIn, ruleOf } from "./operation.ts";
-import type { Arguments, Operation } from "./operation.ts";
+import {
+  returnsSynchronously,
+  withArgumentChecks,
+  takesArguments,
+  takesRestArguments,
+  withItemLimit,
+} from "./check-calls.ts";
+import type { CallSignature } from "./check-calls.ts";
+import { fieldOf, namespaceAccessRequest, parseCommandRule } from "./operation.ts";
+import type { OperationArguments, Operation } from "./operation.ts";
 
 /**
  * The keys that an operation uses, which determine its permissions, its shard and its locks.
@@ -55,25 +61,25 @@ import type { Arguments, Operation } from "./operation.ts";
  *   range   the keys between the bounds in the first argument
  *   any     keys that are not known in advance
  */
-export type Reach = "key" | "keys" | "near" | "range" | "any";
+export type KeyReach = "key" | "keys" | "near" | "range" | "any";
 
 export interface KeyOperation extends Operation {
-  readonly reach: Reach;
+  readonly reach: KeyReach;
 }
 
-function on(command: string, row: Row, reach: Reach = "key"): KeyOperation {
-  const rule = ruleOf(command);
+function on(command: string, row: CallSignature, reach: KeyReach = "key"): KeyOperation {
+  const rule = parseCommandRule(command);
   const writes = rule.categories.includes("write");
   const needs: Operation["needs"] = (args, { namespace }) => {
     const getsOld = command === "set" && fieldOf(args[2], "get") === true;
     const uses = keyUses({ name: rule.command, writes, getsOld }, keysIn(args, reach));
     const ranges = reach === "range" ? [rangeIn(args[0])] : [];
-    return [{ ...requestIn(namespace, rule), uses, ranges }];
+    return [{ ...namespaceAccessRequest(namespace, rule), uses, ranges }];
   };
   return { ...row, rule, reach, writes: () => writes, needs };
 }
 
-function keysIn(args: Arguments, reach: Reach): readonly string[] {
+function keysIn(args: OperationArguments, reach: KeyReach): readonly string[] {
   if (reach === "keys") return args.map(binaryOf);
   return reach === "key" || reach === "near" ? [binaryOf(args[0])] : [];
 }
@@ -87,11 +93,11 @@ function rangeIn(options: unknown): NonNullable<AccessRequest["ranges"]>[number]
 }
 
 function binaryOf(key: unknown): string {
-  return isBytes(key) ? Buffer.from(key).toString("latin1") : binary(String(key ?? ""));
+  return isBytes(key) ? Buffer.from(key).toString("latin1") : toBinaryString(String(key ?? ""));
 }
 
-const ofKey = takes({ key: bytes });
-const ofKeys = takesMany(takes(), "keys", bytes);
+const ofKey = takesArguments({ key: bytes });
+const ofKeys = takesRestArguments(takesArguments(), "keys", bytes);
 const setOptions = fields<KeySetOptions>({
   ex: optional(number),
   px: optional(number),
@@ -111,34 +117,40 @@ const duration: Shape = {
   accepts: (given) => typeof given === "number" && given >= 0,
 };
 const waiting = fields<KeyWaitOptions>({ waitMs: optional(duration), signal: optional(signal) });
-const ofWait = takes({ key: bytes, options: optional(waiting) });
-const ofSpan = takes({ key: bytes, start: integer, stop: integer });
-const ofMember = takes({ key: bytes, member: value });
-const ofMembers = takesMany(ofKey, "members", value);
+const ofWait = takesArguments({ key: bytes, options: optional(waiting) });
+const ofSpan = takesArguments({ key: bytes, start: integer, stop: integer });
+const ofMember = takesArguments({ key: bytes, member: value });
+const ofMembers = takesRestArguments(ofKey, "members", value);
 
 const list = {
-  push: on("rpush", takesMany(ofKey, "values", value)),
-  unshift: on("lpush", takesMany(ofKey, "values", value)),
+  push: on("rpush", takesRestArguments(ofKey, "values", value)),
+  unshift: on("lpush", takesRestArguments(ofKey, "values", value)),
   pop: on("rpop", ofKey),
   shift: on("lpop", ofKey),
   take: on("blpop", ofWait),
   wait: on("blpop", ofWait),
   length: on("llen", ofKey),
-  at: on("lindex", takes({ key: bytes, index: integer })),
-  set: on("lset", takes({ key: bytes, index: integer, value })),
-  range: on("lrange", takes({ key: bytes, start: optional(integer), stop: optional(integer) })),
+  at: on("lindex", takesArguments({ key: bytes, index: integer })),
+  set: on("lset", takesArguments({ key: bytes, index: integer, value })),
+  range: on(
+    "lrange",
+    takesArguments({ key: bytes, start: optional(integer), stop: optional(integer) }),
+  ),
   trim: on("ltrim", ofSpan),
-  remove: on("lrem", takes({ key: bytes, value, count: optional(integer) })),
+  remove: on("lrem", takesArguments({ key: bytes, value, count: optional(integer) })),
 };
 
-const setPage = fields<SetPageOptions>({ after: optional(value), limit: optional(ordinal) });
+const setPage = fields<SetPageOptions>({
+  after: optional(value),
+  limit: optional(nonNegativeInt32),
+});
 
 const sets = {
   add: on("sadd", ofMembers),
   delete: on("srem", ofMembers),
   has: on("sismember", ofMember),
   size: on("scard", ofKey),
-  members: on("smembers", takes({ key: bytes, options: optional(setPage) })),
+  members: on("smembers", takesArguments({ key: bytes, options: optional(setPage) })),
 };
 
 const score: Shape = {
@@ -153,7 +165,7 @@ const conditions = fields<SortedAddOptions>({
 const someScore = optional(score);
 const scores = { gt: someScore, gte: someScore, lt: someScore, lte: someScore };
 const scoreBounds = fields<ScoreBounds>(scores);
-const ofScores = takes({ key: bytes, bounds: scoreBounds });
+const ofScores = takesArguments({ key: bytes, bounds: scoreBounds });
 /** Requires explicit bounds, so that an accidentally undefined bound cannot widen a deletion. */
 const definedBounds: Shape = {
   expected: "an object with gt, gte, lt or lte",
@@ -164,25 +176,37 @@ const definedBounds: Shape = {
   refusal: (given, field) => {
     const [name] = Object.entries(given as object).find(([, bound]) => bound === undefined) ?? [];
     if (name === undefined) return scoreBounds.refusal?.(given, field);
-    return refusalOf(score, undefined, `${field}.${name}`);
+    return shapeError(score, undefined, `${field}.${name}`);
   },
 };
 const order = { reverse: optional(flag) };
-const sortedPage = { ...scores, ...order, offset: optional(ordinal), limit: optional(ordinal) };
+const sortedPage = {
+  ...scores,
+  ...order,
+  offset: optional(nonNegativeInt32),
+  limit: optional(nonNegativeInt32),
+};
 const sortedRange = fields<SortedRangeOptions>(sortedPage);
-const ofEntries = takes({ key: bytes, entries: listOf(entry), options: optional(conditions) });
+const ofEntries = takesArguments({
+  key: bytes,
+  entries: listOf(entry),
+  options: optional(conditions),
+});
 
 const sorted = {
-  add: on("zadd", takes({ key: bytes, entry, options: optional(conditions) })),
-  addMany: on("zadd", withItems(ofEntries, 1)),
-  increment: on("zincrby", takes({ key: bytes, member: value, by: someScore })),
+  add: on("zadd", takesArguments({ key: bytes, entry, options: optional(conditions) })),
+  addMany: on("zadd", withItemLimit(ofEntries, 1)),
+  increment: on("zincrby", takesArguments({ key: bytes, member: value, by: someScore })),
   score: on("zscore", ofMember),
-  rank: on("zrank", takes({ key: bytes, member: value, options: optional(fields(order)) })),
+  rank: on(
+    "zrank",
+    takesArguments({ key: bytes, member: value, options: optional(fields(order)) }),
+  ),
   size: on("zcard", ofKey),
   count: on("zcount", ofScores),
-  range: on("zrange", takes({ key: bytes, options: optional(sortedRange) })),
+  range: on("zrange", takesArguments({ key: bytes, options: optional(sortedRange) })),
   delete: on("zrem", ofMembers),
-  deleteByScore: on("zremrangebyscore", takes({ key: bytes, bounds: definedBounds })),
+  deleteByScore: on("zremrangebyscore", takesArguments({ key: bytes, bounds: definedBounds })),
   deleteByRank: on("zremrangebyrank", ofSpan),
   popMin: on("zpopmin", ofKey),
   popMax: on("zpopmax", ofKey),
@@ -192,54 +216,62 @@ const sorted = {
 
 export const keyOperations = {
   get: on("get", ofKey),
-  set: on("set", takes({ key: bytes, value, options: optional(setOptions) })),
+  set: on("set", takesArguments({ key: bytes, value, options: optional(setOptions) })),
   delete: on("del", ofKeys, "keys"),
   exists: on("exists", ofKeys, "keys"),
-  expire: on("pexpire", takes({ key: bytes, ms: number })),
+  expire: on("pexpire", takesArguments({ key: bytes, ms: number })),
   ttl: on("pttl", ofKey),
   persist: on("persist", ofKey),
-  increment: on("incrby", takes({ key: bytes, by: optional(int64) })),
+  increment: on("incrby", takesArguments({ key: bytes, by: optional(int64) })),
   type: on("type", ofKey),
   hash: {
-    get: on("hget", takes({ key: bytes, field: bytes })),
-    set: on("hset", withItems(takes({ key: bytes, fields: recordOf(value) }))),
-    delete: on("hdel", takesMany(ofKey, "fields", bytes)),
+    get: on("hget", takesArguments({ key: bytes, field: bytes })),
+    set: on("hset", withItemLimit(takesArguments({ key: bytes, fields: recordOf(value) }))),
+    delete: on("hdel", takesRestArguments(ofKey, "fields", bytes)),
     getAll: on("hgetall", ofKey),
-    increment: on("hincrby", takes({ key: bytes, field: bytes, by: optional(int64) })),
+    increment: on("hincrby", takesArguments({ key: bytes, field: bytes, by: optional(int64) })),
   },
   list,
   sets,
   sorted,
-  scan: on("scan", atOnce(takes({ options: optional(scanOptions) })), "any"),
+  scan: on("scan", returnsSynchronously(takesArguments({ options: optional(scanOptions) })), "any"),
 };
 
 const bounds = { begin: optional(bytes), end: optional(bytes) };
-const range = fields<ZMapRange>({ ...bounds, limit: optional(number), reverse: optional(onOff) });
+const range = fields<ZMapRange>({
+  ...bounds,
+  limit: optional(number),
+  reverse: optional(flagOrBit),
+});
 const watchOptions = fields<{ readonly signal?: AbortSignal }>({ signal: optional(signal) });
 
 function numbers(type: string, shape: Shape) {
   return {
     get: on(`zget.${type} read zmap fast`, ofKey),
-    set: on(`zset.${type} write zmap fast`, takes({ key: bytes, value: shape })),
-    increment: on(`zinc.${type} write zmap fast`, takes({ key: bytes, delta: shape })),
+    set: on(`zset.${type} write zmap fast`, takesArguments({ key: bytes, value: shape })),
+    increment: on(`zinc.${type} write zmap fast`, takesArguments({ key: bytes, delta: shape })),
   };
 }
 
 export const mapScopeOperations = {
   get: on("zget read zmap fast", ofKey),
-  set: on("zset write zmap fast", takes({ key: bytes, value })),
+  set: on("zset write zmap fast", takesArguments({ key: bytes, value })),
   delete: on("zdel write zmap fast", ofKey),
   deleteRange: on(
     "zdelrange write zmap slow",
-    takes({ bounds: fields<ZMapBounds>(bounds) }),
+    takesArguments({ bounds: fields<ZMapBounds>(bounds) }),
     "range",
   ),
-  range: on("zgetrange read zmap slow", takes({ range }), "range"),
-  key: on("zgetkey read zmap fast", takes({ key: bytes, selector: oneOf(keySelectors) }), "near"),
+  range: on("zgetrange read zmap slow", takesArguments({ range }), "range"),
+  key: on(
+    "zgetkey read zmap fast",
+    takesArguments({ key: bytes, selector: oneOf(keySelectors) }),
+    "near",
+  ),
   // `param` must be bytes: it is used bit by bit, so a number's decimal text would be wrong.
   mutate: on(
     "zmutate write zmap fast",
-    takes({ key: bytes, kind: oneOf(mutationKinds), param: bytes }),
+    takesArguments({ key: bytes, kind: oneOf(mutationKinds), param: bytes }),
   ),
   i64: numbers("i64", int64),
   f64: numbers("f64", number),
@@ -250,30 +282,38 @@ export const mapOperations = {
   ...mapScopeOperations,
   watch: on(
     "zwatch read zmap blocking slow",
-    takes({ key: bytes, options: optional(watchOptions) }),
+    takesArguments({ key: bytes, options: optional(watchOptions) }),
   ),
 };
 
-function onTree(word: string, kind: "read" | "write", row: Row): Operation {
-  const rule = ruleOf(`namespace|${word} ${kind} namespace slow`);
+function onTree(word: string, kind: "read" | "write", row: CallSignature): Operation {
+  const rule = parseCommandRule(`namespace|${word} ${kind} namespace slow`);
   const needs: Operation["needs"] = (args, { namespace, namesBelow = () => [] }) => {
     const paths = args.filter((each) => typeof each === "string");
-    return [{ ...requestIn(namespace, rule), ...namespaceNeeds(word, paths, namesBelow) }];
+    return [
+      {
+        ...namespaceAccessRequest(namespace, rule),
+        ...namespacePermissions(word, paths, namesBelow),
+      },
+    ];
   };
   return { ...row, rule, writes: () => kind === "write", needs };
 }
 
-const ofPath = takes({ path: text });
+const ofPath = takesArguments({ path: text });
 
 export const namespaceOperations = {
   create: onTree("create", "write", ofPath),
   exists: onTree("exists", "read", ofPath),
-  list: onTree("list", "read", takes({ path: optional(text) })),
-  move: onTree("move", "write", takes({ from: text, to: text })),
+  list: onTree("list", "read", takesArguments({ path: optional(text) })),
+  move: onTree("move", "write", takesArguments({ from: text, to: text })),
   remove: onTree("remove", "write", ofPath),
   purge: onTree("purge", "write", ofPath),
 };
 
-export const checkedKeys = checkedBy<KeysApi>("keys", keyOperations);
-export const checkedZMap = checkedBy<ZMapApi>("zmap()", mapOperations);
-export const checkedNamespaces = checkedBy<NamespacesApi>("namespaces", namespaceOperations);
+export const checkedKeys = withArgumentChecks<KeysApi>("keys", keyOperations);
+export const checkedZMap = withArgumentChecks<ZMapApi>("zmap()", mapOperations);
+export const checkedNamespaces = withArgumentChecks<NamespacesApi>(
+  "namespaces",
+  namespaceOperations,
+);

@@ -3,17 +3,17 @@
  */
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
-import { binary } from "../auth/binary.ts";
-import { requestIn } from "./operation.ts";
+import { toBinaryString } from "../auth/binary.ts";
+import { namespaceAccessRequest } from "./operation.ts";
 
 export function listKeysRequest(namespace: string): AccessRequest {
   const categories = ["keyspace", "read", "slow", "observe"];
-  return requestIn(namespace, { command: "scan", categories });
+  return namespaceAccessRequest(namespace, { command: "scan", categories });
 }
 
 /** Deleting by prefix also needs read access, because the task reports a count and sample keys. */
 export function deleteKeysRequest(prefix: string, namespace: string): AccessRequest {
-  const begin = binary(prefix);
+  const begin = toBinaryString(prefix);
   return {
     ...listKeysRequest(namespace),
     command: "del",

@@ -4,14 +4,14 @@
  */
 import { globPrefix } from "../../base/glob.ts";
 import { adminRequest } from "../auth/admin-request.ts";
-import { binary } from "../auth/binary.ts";
+import { toBinaryString } from "../auth/binary.ts";
 import type { SeriesAccess } from "./series-access.ts";
 import type { SeriesPrincipal } from "../series/access/series-principal.ts";
 import type { Account } from "../auth/users.ts";
 import type { SubjectName } from "../limits/limit-names.ts";
 import type { LimitReport, Limits } from "../limits/limits.ts";
 
-export function limitsFor(
+export function visibleLimits(
   sender: SeriesPrincipal,
   { limits, access }: { readonly limits: Limits; readonly access: Pick<SeriesAccess, "sees"> },
 ): readonly LimitReport[] {
@@ -23,7 +23,9 @@ export function limitsFor(
     if (kind === "databases") return access.sees(sender, name);
     if (kind === "keys") return key !== undefined && limits.nameOfKey(key) === name;
     if (account === undefined) return false;
-    return kind === "users" ? account.name === binary(name) : worksIn(account, binary(name));
+    return kind === "users"
+      ? account.name === toBinaryString(name)
+      : worksIn(account, toBinaryString(name));
   });
 }
 

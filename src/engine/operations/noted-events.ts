@@ -2,18 +2,21 @@
  * Wraps the events interface so that operations with an `audit` callback are written to the audit
  * log.
  */
-import type { Actor, ChangeLog } from "../auth/change-log.ts";
+import type { Actor, AuditLog } from "../auth/change-log.ts";
 import type { EventsApi } from "../events/events-api.ts";
 import { eventOperation } from "./event-operations.ts";
 
-export interface Noting {
-  readonly changes: ChangeLog;
+export interface AuditContext {
+  readonly changes: AuditLog;
   readonly actor: Actor;
   readonly namespace: string;
 }
 
 /** Returns the wrapper. An audited operation resolves only once its entry is durable. */
-export function notedEvents<Events extends EventsApi>(events: Events, noting: Noting): Events {
+export function auditedEvents<Events extends EventsApi>(
+  events: Events,
+  noting: AuditContext,
+): Events {
   const { changes, actor, namespace } = noting;
   return new Proxy(events, {
     get(_target, name) {

@@ -4,71 +4,78 @@
  * docs/design/operations.md.
  */
 import type { AccessRequest, RequestedCommand } from "../auth/access-request.ts";
-import { binary } from "../auth/binary.ts";
+import { toBinaryString } from "../auth/binary.ts";
 import type { Actor, AuditEntry } from "../auth/change-log.ts";
-import type { NamesBelow } from "../auth/namespace-access.ts";
+import type { ListDescendantNamespaces } from "../auth/namespace-access.ts";
 import type { DeliveryTopic } from "../events/encoded-events.ts";
-import type { Row } from "./check-calls.ts";
-import { categoriesByName } from "./redis-categories.ts";
+import type { CallSignature } from "./check-calls.ts";
+import { redisCategoriesByCommand } from "./redis-categories.ts";
 
 /** An operation's arguments in the library's form. They may not have been validated yet. */
-export type Arguments = readonly unknown[];
+export type OperationArguments = readonly unknown[];
 
 /** The scope in which an operation runs, with the lookups that its permission check may need. */
-export interface Place {
+export interface OperationScope {
   readonly namespace: string;
   /** The bucket of a document operation. Undefined means all buckets of the namespace. */
   readonly bucket?: string | undefined;
   /** Lists a namespace's descendants, for operations on namespaces. */
-  readonly namesBelow?: NamesBelow | undefined;
+  readonly namesBelow?: ListDescendantNamespaces | undefined;
   /** Looks up a delivery's topic, for operations on deliveries. */
   readonly topicOfDelivery?: ((id: string) => DeliveryTopic | undefined) | undefined;
 }
 
-export interface Operation extends Row {
+export interface Operation extends CallSignature {
   /** The command name and categories that ACL rules match for this operation. */
   readonly rule: RequestedCommand;
   /**
    * Returns true if the call writes. This governs read-only mode, CLIENT PAUSE, stale reads and
    * retries.
    */
-  readonly writes: (args: Arguments) => boolean;
+  readonly writes: (args: OperationArguments) => boolean;
   /**
    * Returns all permissions that the call needs, including those for data it accesses indirectly.
    */
-  readonly needs: (args: Arguments, place: Place) => readonly AccessRequest[];
+  readonly needs: (args: OperationArguments, place: OperationScope) => readonly AccessRequest[];
   /** True if limits never reject the operation, because it releases a resource. */
   readonly isUnlimited?: boolean;
   /** Returns the call's audit log entry, or false if nothing changed or the call is routine. */
-  readonly audit?: (args: Arguments, result: unknown, actor: Actor) => AuditEntry | false;
+  readonly audit?: (args: OperationArguments, result: unknown, actor: Actor) => AuditEntry | false;
 }
 
 /** A table of operations, nested in the same way as the interface that it describes. */
-export interface Table<Kind extends Operation = Operation> {
-  readonly [name: string]: Kind | Table<Kind>;
+export interface OperationTable<Kind extends Operation = Operation> {
+  readonly [name: string]: Kind | OperationTable<Kind>;
 }
 
-export function isOperation<Kind extends Operation>(entry: Kind | Table<Kind>): entry is Kind {
+export function isOperation<Kind extends Operation>(
+  entry: Kind | OperationTable<Kind>,
+): entry is Kind {
   return typeof entry.needs === "function";
 }
 
 /** Lists a table's operations under their dotted names, such as "hash.get". */
-export function flatten<Kind extends Operation>(table: Table<Kind>, prefix = ""): [string, Kind][] {
+export function flattenOperations<Kind extends Operation>(
+  table: OperationTable<Kind>,
+  prefix = "",
+): [string, Kind][] {
   return Object.entries(table).flatMap(([name, entry]): [string, Kind][] => {
-    return isOperation(entry) ? [[prefix + name, entry]] : flatten(entry, `${prefix}${name}.`);
+    return isOperation(entry)
+      ? [[prefix + name, entry]]
+      : flattenOperations(entry, `${prefix}${name}.`);
   });
 }
 
 /** Runs an operation for a target, such as a namespace on a server. */
-export type Run<Target> = (target: Target, args: Arguments) => unknown;
+export type OperationRunner<Target> = (target: Target, args: OperationArguments) => unknown;
 
 /**
  * Implements a table's interface, using `runOf` to supply each operation. The functions are created
  * lazily, because most of these objects live for only one call or transaction.
  */
-export function implement<Api, Target, Kind extends Operation = Operation>(
-  table: Table<Kind>,
-  runOf: (name: string, operation: Kind) => Run<Target>,
+export function implementOperations<Api, Target, Kind extends Operation = Operation>(
+  table: OperationTable<Kind>,
+  runOf: (name: string, operation: Kind) => OperationRunner<Target>,
   prefix = "",
 ): (target: Target) => Api {
   class Implemented {
@@ -82,7 +89,7 @@ export function implement<Api, Target, Kind extends Operation = Operation>(
       for (const [name, entry] of Object.entries(table)) {
         const memberOf = isOperation(entry)
           ? functionOf(runOf(prefix + name, entry))
-          : implement(entry, runOf, `${prefix}${name}.`);
+          : implementOperations(entry, runOf, `${prefix}${name}.`);
         const get = function (this: Implemented): unknown {
           return memberOf(this.#target);
         };
@@ -94,19 +101,19 @@ export function implement<Api, Target, Kind extends Operation = Operation>(
   return (target) => new Implemented(target) as Api;
 }
 
-function functionOf<Target>(run: Run<Target>): (target: Target) => unknown {
+function functionOf<Target>(run: OperationRunner<Target>): (target: Target) => unknown {
   return (target) =>
-    (...args: Arguments) =>
+    (...args: OperationArguments) =>
       run(target, args);
 }
 
 /** Returns a function that calls the method with this dotted name on a given object. */
-export function invoker(name: string): Run<object> {
+export function methodInvoker(name: string): OperationRunner<object> {
   const [first = "", ...rest] = name.split(".");
   if (rest.length === 0) {
     return (api, args) => Reflect.apply(Reflect.get(api, first) as () => unknown, api, args);
   }
-  const inner = invoker(rest.join("."));
+  const inner = methodInvoker(rest.join("."));
   return (api, args) => inner(Reflect.get(api, first) as object, args);
 }
 
@@ -114,16 +121,16 @@ export function invoker(name: string): Run<object> {
  * Parses a command and its categories, such as "zget read zmap fast". Redis commands need only the
  * name.
  */
-export function ruleOf(text: string): RequestedCommand {
+export function parseCommandRule(text: string): RequestedCommand {
   const [command = "", ...categories] = text.split(" ");
-  return { command, categories: categoriesByName.get(command) ?? categories };
+  return { command, categories: redisCategoriesByCommand.get(command) ?? categories };
 }
 
 /** Builds the access request for running a command in a namespace, without any keys. */
-export function requestIn(namespace: string, rule: RequestedCommand): AccessRequest {
+export function namespaceAccessRequest(namespace: string, rule: RequestedCommand): AccessRequest {
   const writes = rule.categories.includes("write");
   const nothing = { keys: [], channels: [], arePatterns: false };
-  return { ...rule, ...nothing, reads: !writes, writes, namespaces: [binary(namespace)] };
+  return { ...rule, ...nothing, reads: !writes, writes, namespaces: [toBinaryString(namespace)] };
 }
 
 /** Safely reads a field of an argument that has not been validated yet. */

@@ -9,9 +9,9 @@ import type { RequestedCommand } from "../auth/access-request.ts";
 import type { Access } from "../auth/access.ts";
 import type { Page } from "../events/page.ts";
 import { eventOperation } from "./event-operations.ts";
-import type { Arguments } from "./operation.ts";
+import type { OperationArguments } from "./operation.ts";
 
-export const lookingCategories = ["observe", "payloads"] as const;
+export const observerCategories = ["observe", "payloads"] as const;
 
 /** The placeholder for a hidden payload. Encoders recognize it by object identity. */
 export const hiddenPayload = new Uint8Array(0);
@@ -22,7 +22,7 @@ export const hiddenText = "(hidden)";
 const commands = new Map<string, RequestedCommand>();
 
 /** Returns true if the results of this EventsApi operation may include the topic's payloads. */
-export function showsPayloads(access: Access, operation: string, topic: string): boolean {
+export function maySeePayloads(access: Access, operation: string, topic: string): boolean {
   if (access.isUnrestricted) return true;
   let asked = commands.get(operation);
   if (asked === undefined) {
@@ -40,42 +40,42 @@ export interface WithPayload {
 }
 
 /** Returns the event or schedule, with its payload hidden if the user may not see it. */
-export function asShown<Item extends WithPayload>(
+export function redactPayload<Item extends WithPayload>(
   access: Access | undefined,
   operation: string,
   item: Item,
 ): Item {
-  if (access === undefined || showsPayloads(access, operation, item.topic)) return item;
+  if (access === undefined || maySeePayloads(access, operation, item.topic)) return item;
   return { ...item, payload: hiddenPayload };
 }
 
 /** Hides an item's result and progress report, which count as payloads. */
-export function withoutResult<Item extends { result?: string; progress?: string }>(item: Item) {
+export function redactResult<Item extends { result?: string; progress?: string }>(item: Item) {
   const result = item.result === undefined ? {} : { result: hiddenText };
   const progress = item.progress === undefined ? {} : { progress: hiddenText };
   return { ...item, ...result, ...progress };
 }
 
-/** Applies asShown() to every item in the result of an EventsApi operation. */
-export function shownAnswer(
+/** Applies redactPayload() to every item in the result of an EventsApi operation. */
+export function redactResponse(
   access: Access,
-  { operation, args }: { readonly operation: string; readonly args: Arguments },
+  { operation, args }: { readonly operation: string; readonly args: OperationArguments },
   answer: unknown,
 ): unknown {
-  const shown = (item: WithPayload): WithPayload => asShown(access, operation, item);
+  const shown = (item: WithPayload): WithPayload => redactPayload(access, operation, item);
   switch (operation) {
     case "get":
     case "pauseSchedule":
       return (answer as Promise<WithPayload | undefined>).then((item) => item && shown(item));
     case "result":
       return (answer as Promise<EventResult | undefined>).then((item) => {
-        const isShown = showsPayloads(access, operation, String(args[0]));
-        return item === undefined || isShown ? item : withoutResult(item);
+        const isShown = maySeePayloads(access, operation, String(args[0]));
+        return item === undefined || isShown ? item : redactResult(item);
       });
     case "listBatchChildren":
       return (answer as Promise<Page<BatchChild>>).then((page) => {
         const items = page.items.map((child) => {
-          return showsPayloads(access, operation, child.topic) ? child : withoutResult(child);
+          return maySeePayloads(access, operation, child.topic) ? child : redactResult(child);
         });
         return { ...page, items };
       });

@@ -49,14 +49,14 @@ export function bucketsInPipeline(pipeline: BsonValue): readonly NamedBucket[] {
 }
 
 /** Returns true if the pipeline lists the server's clients or sessions. */
-export function readsClients(pipeline: BsonValue): boolean {
+export function pipelineListsClients(pipeline: BsonValue): boolean {
   return stagesIn(pipeline).some(([name]) => serverStages.has(name));
 }
 
 /**
  * Returns the scope of a leading $changeStream stage: the request's own scope, or all namespaces.
  */
-export function changesFollowed(pipeline: BsonValue): "here" | "everywhere" | undefined {
+export function changeStreamScope(pipeline: BsonValue): "here" | "everywhere" | undefined {
   const [first] = isArray(pipeline) ? pipeline : [];
   const options = first !== undefined && isDocument(first) ? first.get("$changeStream") : undefined;
   if (options === undefined) return undefined;

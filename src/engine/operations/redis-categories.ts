@@ -98,7 +98,7 @@ const names: Readonly<Record<string, string>> = {
 };
 
 /** Maps a lower-case `command` or `command|subcommand` to its categories, without the "@". */
-export const categoriesByName: ReadonlyMap<string, readonly string[]> = new Map(
+export const redisCategoriesByCommand: ReadonlyMap<string, readonly string[]> = new Map(
   Object.entries(names).flatMap(([categories, text]) => {
     const list = categories.split(" ");
     return text

@@ -15,15 +15,15 @@ import type {
   SeriesWriteOptions,
 } from "../series/statements/series-api.ts";
 import type { Point } from "../series/results/point-lines.ts";
-import { atOnce, checkedBy, takes } from "./check-calls.ts";
+import { returnsSynchronously, withArgumentChecks, takesArguments } from "./check-calls.ts";
 import {
-  anything,
+  anyValue,
   fields,
   object,
   oneOf,
   optional,
   orNull,
-  refusalOf,
+  shapeError,
   signal,
   text,
 } from "../common/shape.ts";
@@ -34,7 +34,7 @@ const pointFields: FieldShapes<Point> = {
   measurement: text,
   tags: optional(object),
   fields: object,
-  time: optional(anything),
+  time: optional(anyValue),
 };
 const point = fields<Point>(pointFields);
 const pointNames = new Set(Object.keys(pointFields));
@@ -58,10 +58,10 @@ const input: Shape = {
   },
   refusal: (given, field) => {
     const at = Array.isArray(given) ? given.findIndex((each) => !isPoint(each)) : -1;
-    return at < 0 ? undefined : refusalOf(point, Reflect.get(given, at), `${field}[${at}]`);
+    return at < 0 ? undefined : shapeError(point, Reflect.get(given, at), `${field}[${at}]`);
   },
 };
-const write = takes({
+const write = takesArguments({
   input,
   options: orNull(
     fields<SeriesWriteOptions>({ policy: optional(text), precision: optional(text) }),
@@ -73,43 +73,51 @@ const query = {
   policy: optional(text),
   times: optional(oneOf(["ms", "ns"])),
 };
-const run = takes({
+const run = takesArguments({
   text,
   options: optional(fields<SeriesRunOptions>({ ...query, signal: orNull(signal) })),
 });
 type NewKey = Parameters<SeriesKeysApi["create"]>[0];
 
-export const checkedSeries = checkedBy<SeriesApi>("series()", {
+export const checkedSeries = withArgumentChecks<SeriesApi>("series()", {
   write,
   query: run,
-  rows: atOnce(run),
-  stream: takes({
+  rows: returnsSynchronously(run),
+  stream: takesArguments({
     text,
     options: optional(fields<SeriesStreamOptions>({ ...query, token: optional(text) })),
   }),
-  createDatabase: takes(),
+  createDatabase: takesArguments(),
   keys: {
-    create: takes({ key: fields<NewKey>({ name: text, access: text, pattern: optional(text) }) }),
-    list: takes(),
-    revoke: takes({ name: text }),
+    create: takesArguments({
+      key: fields<NewKey>({ name: text, access: text, pattern: optional(text) }),
+    }),
+    list: takesArguments(),
+    revoke: takesArguments({ name: text }),
   },
 });
 
-export const checkedSeriesWrites = checkedBy<Pick<SeriesApi, "write">>("tx.series()", { write });
-export const checkedSeriesScope = checkedBy<SeriesScope>("tx.series()", { write }, "values");
+export const checkedSeriesWrites = withArgumentChecks<Pick<SeriesApi, "write">>("tx.series()", {
+  write,
+});
+export const checkedSeriesScope = withArgumentChecks<SeriesScope>(
+  "tx.series()",
+  { write },
+  "values",
+);
 
 /**
  * Returns true if any statement writes. KILL QUERY does not count, as operators need it during a
  * pause.
  */
-export function statementsWrite(statements: readonly Statement[]): boolean {
+export function hasWritingStatement(statements: readonly Statement[]): boolean {
   return statements.some((each) => each.kind !== "kill query" && changesSomething(each));
 }
 
 /**
- * Like statementsWrite(), for query text. An unparsable query fails before it writes, so it counts
- * as a read.
+ * Like hasWritingStatement(), for query text. An unparsable query fails before it writes, so it
+ * counts as a read.
  */
-export function queryWrites(source: string, params?: Parameters<typeof parseQuery>[1]): boolean {
-  return orUndefined(() => statementsWrite(parseQuery(source, params))) ?? false;
+export function isWritingQuery(source: string, params?: Parameters<typeof parseQuery>[1]): boolean {
+  return orUndefined(() => hasWritingStatement(parseQuery(source, params))) ?? false;
 }

@@ -3,12 +3,12 @@ import type { RequestedCommand } from "../auth/access-request.ts";
 import { documentOperations } from "./document-operations.ts";
 import { eventOperations } from "./event-operations.ts";
 import { keyOperations, mapOperations, namespaceOperations } from "./key-operations.ts";
-import { flatten } from "./operation.ts";
+import { flattenOperations } from "./operation.ts";
 import type { Operation } from "./operation.ts";
 
 /** All operations, keyed by names such as "keys.hash.get" and "events.pauseGroup". */
 export const operations: ReadonlyMap<string, Operation> = new Map(
-  flatten<Operation>({
+  flattenOperations<Operation>({
     keys: keyOperations,
     zmap: mapOperations,
     namespaces: namespaceOperations,

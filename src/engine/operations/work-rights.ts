@@ -4,13 +4,13 @@
  */
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
-import { shownName } from "../auth/binary.ts";
+import { fromBinaryString } from "../auth/binary.ts";
 import type { WorkNeeds, WorkPermissions } from "../series/results/work-users.ts";
-import { consumerRequests } from "./guarded-events.ts";
+import { consumerAccessRequests } from "./guarded-events.ts";
 import { userPrincipal } from "../series/access/series-principal.ts";
 import type { Account, Users } from "../auth/users.ts";
 
-export class WorkRights implements WorkPermissions {
+export class SeriesWorkPermissions implements WorkPermissions {
   readonly #users: Users;
   readonly #catalog: { database(name: string): SeriesDatabase | undefined };
 
@@ -21,7 +21,7 @@ export class WorkRights implements WorkPermissions {
 
   refusal(user: string, { privileges, topic }: WorkNeeds): string | undefined {
     const account = this.#users.find(user);
-    const shown = shownName(user);
+    const shown = fromBinaryString(user);
     if (account === undefined) return `there is no user ${shown}`;
     if (!account.access.state.isOn) return `user ${shown} is off`;
     const principal = userPrincipal(account);
@@ -51,7 +51,7 @@ export function mayConsume(
   account: Account,
   topic: string,
 ): boolean {
-  const requests = consumerRequests(topic, globalNamespace.name);
+  const requests = consumerAccessRequests(topic, globalNamespace.name);
   const { isOn, noPassword } = users.default.access.state;
   const accounts = isOn && noPassword ? [account, users.default] : [account];
   return accounts.some(({ access }) => {

@@ -51,7 +51,7 @@ export interface EngineParts {
 }
 
 /** The dependencies of a follower's engine, which neither writes nor runs timers. */
-export interface FollowingParts extends Pick<
+export interface FollowerEngineParts extends Pick<
   EngineParts,
   "base" | "clock" | "random" | "settings" | "metrics" | "warn"
 > {

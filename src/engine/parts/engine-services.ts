@@ -10,24 +10,24 @@ import { Documents } from "../documents/documents.ts";
 import type { ScopedEvents } from "../events/events-service.ts";
 import type { NamespaceKeysOptions } from "../library/namespace-keys.ts";
 import { transactionScope } from "../library/transaction-scope.ts";
-import { bindingRequests, workRefusal } from "../operations/binding-rights.ts";
-import { callWrites } from "../operations/document-operations.ts";
+import { bindingAccessRequests, backgroundWorkDenial } from "../operations/binding-rights.ts";
+import { isWritingCall } from "../operations/document-operations.ts";
 import { SeriesAccess } from "../operations/series-access.ts";
 import { SeriesKeys } from "../series/access/series-keys.ts";
 import { SeriesUsers } from "../series/access/series-users.ts";
 import { Users } from "../auth/users.ts";
-import { WorkRights } from "../operations/work-rights.ts";
+import { SeriesWorkPermissions } from "../operations/work-rights.ts";
 import { AdminService } from "../admin/admin-service.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import { DocumentBindings } from "../documents/bindings/document-bindings.ts";
 import { BucketsLibrary } from "../documents/library/buckets-library.ts";
 import type { CoreScope } from "../library/database-api.ts";
 import { EventsService } from "../events/events-service.ts";
-import { KeysShared } from "../keys/keys-shared.ts";
+import { SharedKeyState } from "../keys/keys-shared.ts";
 import { KeyspaceEvents } from "../keys/keyspace-events.ts";
 import { NamespacesService } from "../keys/namespaces-service.ts";
 import { PubSub } from "../keys/pubsub.ts";
-import { RareWarnings } from "../common/rare-warnings.ts";
+import { ThrottledWarnings } from "../common/rare-warnings.ts";
 import { Scripts } from "../scripts/scripts.ts";
 import { Session } from "../sessions/session.ts";
 import { QueryMemory } from "../series/results/query-memory.ts";
@@ -37,15 +37,15 @@ import type { SeriesApi } from "../series/statements/series-api.ts";
 import { SeriesWork } from "../series/standing/series-work.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
 import { SeriesWriteService } from "../series/results/write-service.ts";
-import { queryLimits, seriesMaxima, topicDefaults } from "../common/settings.ts";
+import { queryLimits, seriesCardinalityLimits, topicDefaults } from "../common/settings.ts";
 import type { EngineSettings } from "../common/settings.ts";
-import { Transactor } from "../library/transact.ts";
+import { SyncTransactionRunner } from "../library/transact.ts";
 import { ZMapWatches } from "../keys/zmap-watches.ts";
-import { Monitors } from "../monitor/monitors.ts";
+import { MonitorService } from "../monitor/monitors.ts";
 import { Limits } from "../limits/limits.ts";
-import { closeParts } from "./open-parts.ts";
-import { protectPrepared } from "../layout/protect-prepared.ts";
-import type { MonitorsParts } from "../monitor/monitors.ts";
+import { closeEngineParts } from "./open-parts.ts";
+import { protectPreparedTransactions } from "../layout/protect-prepared.ts";
+import type { MonitorServiceParts } from "../monitor/monitors.ts";
 import { Webhooks } from "../webhooks/webhooks.ts";
 import type { WebhooksParts } from "../webhooks/webhooks.ts";
 import { openQueries } from "./open-queries.ts";
@@ -76,15 +76,15 @@ export class EngineServices {
   readonly documents: Documents;
   readonly buckets: BucketsLibrary;
   readonly documentBindings: DocumentBindings;
-  readonly monitors: Monitors;
+  readonly monitors: MonitorService;
   readonly webhooks: Webhooks;
   readonly limits: Limits;
   #retention: RetentionKeeper | undefined;
   readonly namespaces: NamespacesService;
   readonly zmapWatches: ZMapWatches;
   readonly events: EventsService;
-  readonly #keys: KeysShared;
-  readonly transactor: Transactor;
+  readonly #keys: SharedKeyState;
+  readonly transactor: SyncTransactionRunner;
   readonly #parts: EngineParts;
   readonly #shard: Shard;
   /**
@@ -93,12 +93,12 @@ export class EngineServices {
    */
   readonly keysShard: Shard;
   readonly #model: EventsModel;
-  readonly #warnings: RareWarnings;
+  readonly #warnings: ThrottledWarnings;
   readonly queryMemory: QueryMemory;
 
   constructor(parts: EngineParts, running: RunningParts, host: ServicesHost) {
     this.#parts = parts;
-    this.#warnings = new RareWarnings(parts);
+    this.#warnings = new ThrottledWarnings(parts);
     this.#shard = running.shard;
     this.keysShard = running.keysShard ?? running.shard;
     this.#model = running.model;
@@ -113,7 +113,7 @@ export class EngineServices {
     this.zmapWatches = new ZMapWatches(this.keysShard);
     this.users = new Users(this.keysShard, parts.random, parts.queryClock ?? parts.clock);
     this.scripts = new Scripts(this.keysShard, parts);
-    this.#keys = new KeysShared({
+    this.#keys = new SharedKeyState({
       ...parts,
       shard: this.keysShard,
       events: this.keyspaceEvents,
@@ -134,17 +134,17 @@ export class EngineServices {
       const series = this.seriesWrites;
       return transactionScope(tx, { keys: this.keyParts, model, buckets, series });
     };
-    this.transactor = new Transactor({ ...parts, shard: running.shard, scopeOf });
+    this.transactor = new SyncTransactionRunner({ ...parts, shard: running.shard, scopeOf });
     this.buckets = new BucketsLibrary({
       documents: this.documents,
       openSession: () => this.openSession(),
       checkOutside: () => this.transactor.checkOutside(),
-      writes: callWrites,
+      writes: isWritingCall,
     });
     const { clock } = parts;
     this.seriesModels = openSeries(running.shard, parts);
     const models = this.seriesModels;
-    const max = seriesMaxima(parts.settings);
+    const max = seriesCardinalityLimits(parts.settings);
     this.seriesWrites = new SeriesWriteService({ shard: running.shard, clock, models, max });
     const { catalog: series } = this.seriesModels;
     this.seriesUsers = new SeriesUsers(this.users, series);
@@ -156,7 +156,7 @@ export class EngineServices {
     const onPolicies = (): void => this.#retention?.changed();
     this.queries = openQueries(this, { ...parts, shard, memory: this.queryMemory, onPolicies });
     this.documentBindings = this.#openBindings(running);
-    this.monitors = new Monitors(this.#eventParts(running, host));
+    this.monitors = new MonitorService(this.#eventParts(running, host));
     this.webhooks = new Webhooks(this.#eventParts(running, host));
     this.limits = this.#openLimits();
     this.admin = new AdminService({ ...parts, shard: this.keysShard, flush: () => shard.flush() });
@@ -176,13 +176,13 @@ export class EngineServices {
     // closed.
     if (this.#parts.ignoresQuotas !== true) this.limits.start();
     this.seriesWork.start();
-    protectPrepared(this.keysShard);
+    protectPreparedTransactions(this.keysShard);
     this.documents.start();
     this.documentBindings.start();
     this.monitors.start();
   }
 
-  #eventParts(running: RunningParts, host: ServicesHost): MonitorsParts & WebhooksParts {
+  #eventParts(running: RunningParts, host: ServicesHost): MonitorServiceParts & WebhooksParts {
     return {
       ...this.#parts,
       ...running,
@@ -229,7 +229,7 @@ export class EngineServices {
       checkRoom: (database) => this.limits.checkRoom(database),
       events: model,
       sendPoints: this.#parts.sendPoints,
-      rights: new WorkRights(users, models.catalog),
+      rights: new SeriesWorkPermissions(users, models.catalog),
     });
   }
 
@@ -238,7 +238,8 @@ export class EngineServices {
       ...this.#parts,
       ...running,
       users: this.users,
-      refusal: (user, places) => workRefusal(this.users, user, bindingRequests(places)),
+      refusal: (user, places) =>
+        backgroundWorkDenial(this.users, user, bindingAccessRequests(places)),
       documents: this.documents,
       openSession: () => this.openSession(),
       namespaceName: (id) => this.namespaces.pathOf(id),
@@ -270,7 +271,7 @@ export class EngineServices {
     this.documents.changeSettings(settings);
     this.scripts.changeSettings(settings);
     this.queries.changeLimits(queryLimits(settings));
-    this.seriesWrites.changeMaxima(seriesMaxima(settings));
+    this.seriesWrites.changeMaxima(seriesCardinalityLimits(settings));
     this.#model.catalog.defaults = topicDefaults(settings);
     this.#model.consumers.creditsMax = settings.maxCredits;
   }
@@ -296,6 +297,6 @@ export class EngineServices {
     await this.seriesModels.storage.close();
     if (this.keysShard !== this.#shard) await this.keysShard.close();
     await this.#shard.close();
-    await closeParts(this.#parts);
+    await closeEngineParts(this.#parts);
   }
 }

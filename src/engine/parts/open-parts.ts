@@ -4,12 +4,12 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { EventsModel } from "../../models/events/events-model.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ShardOptions } from "../../shard/shard-options.ts";
-import { allEnded } from "../common/all-ended.ts";
-import { readIdentity } from "../layout/rows.ts";
+import { allSettledOrThrow } from "../common/all-ended.ts";
+import { readShardIdentity } from "../layout/rows.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import type { FireLag } from "../events/fire-lag.ts";
-import { modelListener } from "../events/model-listener.ts";
-import { RareWarnings } from "../common/rare-warnings.ts";
+import { eventsModelListener } from "../events/model-listener.ts";
+import { ThrottledWarnings } from "../common/rare-warnings.ts";
 import { topicDefaults } from "../common/settings.ts";
 
 /**
@@ -17,16 +17,16 @@ import { topicDefaults } from "../common/settings.ts";
  */
 const UNREACHED_BYTES_MAX = 8 * 1024 * 1024;
 
-export async function closeParts(parts: EngineParts): Promise<void> {
+export async function closeEngineParts(parts: EngineParts): Promise<void> {
   const { log, base, leading, isBaseLent = leading !== undefined, marks, release } = parts;
   marks?.close();
-  await allEnded([log.close(), isBaseLent ? undefined : base.close()]).finally(release);
+  await allSettledOrThrow([log.close(), isBaseLent ? undefined : base.close()]).finally(release);
 }
 
 export function shardOptions(parts: EngineParts): ShardOptions {
   const { log, base, clock, disk, settings, metrics, warn } = parts;
   let flushError: string | undefined;
-  const rare = new RareWarnings(parts);
+  const rare = new ThrottledWarnings(parts);
   return {
     log,
     base,
@@ -66,13 +66,13 @@ export function openEvents(shard: Shard, parts: EngineParts, fireLag: FireLag): 
     shard,
     clock,
     random,
-    listener: modelListener(parts, fireLag),
+    listener: eventsModelListener(parts, fireLag),
     topicDefaults: topicDefaults(settings),
     tickMs: settings.tickMs,
     wheelSize: settings.wheelSize,
     creditsMax: settings.maxCredits,
     marks,
     unreachedBytesMax: leading && UNREACHED_BYTES_MAX,
-    isMeta: () => (readIdentity(shard.tip)?.shard ?? META_SHARD) === META_SHARD,
+    isMeta: () => (readShardIdentity(shard.tip)?.shard ?? META_SHARD) === META_SHARD,
   });
 }

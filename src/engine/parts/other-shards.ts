@@ -5,7 +5,7 @@ import type { ScopedEvents } from "../events/events-service.ts";
 import type { AllKeysApi } from "../keys/all-keys-api.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
-import type { SpreadSession } from "../library/conversation.ts";
+import type { CrossShardSession } from "../library/conversation.ts";
 import type { Session } from "../sessions/session.ts";
 import type { ShardLocator } from "./shard-locations.ts";
 
@@ -15,16 +15,16 @@ export interface OtherShards {
    * Finds the shards that own data, for clients that route directly. It is absent on a follower.
    */
   readonly locator?: ShardLocator;
-  readonly topics: TopicsOnShards;
+  readonly topics: ShardedTopics;
   /** Returns a namespace's keys API, which routes each call to the shards that own its keys. */
   keysOf(namespace: string): KeysApi;
   zmapOf(namespace: string): ZMapApi;
   /** Extends a meta shard session so that its library transactions can span shards. */
-  spread(session: Session): SpreadSession;
+  spread(session: Session): CrossShardSession;
   close(): void;
 }
 
-export interface TopicsOnShards {
+export interface ShardedTopics {
   /** The events API that routes each call to the shards that own its topic. */
   readonly events: ScopedEvents;
   counts(): Promise<EventCounts>;

@@ -2,7 +2,7 @@
 import type { Shard } from "../../shard/shard.ts";
 import type { EngineParts } from "./engine-parts.ts";
 
-export async function shardFigures(shard: Shard, parts: EngineParts) {
+export async function shardStatistics(shard: Shard, parts: EngineParts) {
   const log = await parts.log.stats();
   const store = parts.base.stats();
   const { memtableBytes, transactions, ...ages } = shard.stats;

@@ -3,15 +3,15 @@
  */
 import type { SlotRange } from "../../cluster/slot-map.ts";
 
-export const locatedKinds = ["topic", "bucket", "map"] as const;
+export const locateTargetKinds = ["topic", "bucket", "map"] as const;
 /** The maximum number of items in one locate request. */
-export const LOCATED_MAX = 1_000;
+export const LOCATE_TARGETS_MAX = 1_000;
 /** The owner reported for data that does not exist or spans several shards. */
 export const NO_OWNER = -1;
 
 /** Identifies a topic, bucket or ordered map to locate. The name is unused for an ordered map. */
-export type Located = readonly [
-  kind: (typeof locatedKinds)[number],
+export type LocateTarget = readonly [
+  kind: (typeof locateTargetKinds)[number],
   namespace: string,
   name: string,
 ];
@@ -46,5 +46,5 @@ export interface ShardLocator {
   /** Throws if this process's copy of the users may be stale. */
   checkCurrent(): void;
   /** Returns the locations of the items. Only the meta shard supports this. */
-  locate(wanted: readonly (Located | undefined)[]): ShardLocations;
+  locate(wanted: readonly (LocateTarget | undefined)[]): ShardLocations;
 }

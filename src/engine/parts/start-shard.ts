@@ -3,10 +3,10 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import { StillClock } from "../../ports/still-clock.ts";
 import { FollowerLog, FollowerShard } from "../../shard/following-shard.ts";
 import { Shard } from "../../shard/shard.ts";
-import type { EngineParts, FollowingParts } from "./engine-parts.ts";
+import type { EngineParts, FollowerEngineParts } from "./engine-parts.ts";
 import { FireLag } from "../events/fire-lag.ts";
-import { tellIfBehind } from "./tell-if-behind.ts";
-import { closeParts, openEvents, shardOptions } from "./open-parts.ts";
+import { warnIfClockBehind } from "./tell-if-behind.ts";
+import { closeEngineParts, openEvents, shardOptions } from "./open-parts.ts";
 import { StartingLease } from "./starting-lease.ts";
 
 export interface RunningParts {
@@ -28,7 +28,7 @@ export async function startShard<T>(
   try {
     return await recoverAndBuild(parts, build);
   } catch (error) {
-    await closeParts(parts);
+    await closeEngineParts(parts);
     throw error;
   }
 }
@@ -38,7 +38,7 @@ async function recoverAndBuild<T>(
   build: (running: RunningParts) => T,
 ): Promise<T> {
   const { metrics, clock, leading } = parts;
-  tellIfBehind(parts);
+  warnIfClockBehind(parts);
   const started = clock.monotonic();
   const leadership = leading && new StartingLease(leading.leadership);
   const shard = await Shard.open({ ...shardOptions(parts), leadership });
@@ -60,7 +60,7 @@ async function recoverAndBuild<T>(
 }
 
 /** Opens read-only views of a follower's rows, with a clock that fires no timers. */
-export function followShard({ rows, clock: queryClock, ...given }: FollowingParts): {
+export function followShard({ rows, clock: queryClock, ...given }: FollowerEngineParts): {
   parts: EngineParts;
   running: RunningParts;
 } {

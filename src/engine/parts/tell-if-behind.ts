@@ -11,7 +11,7 @@ interface BehindParts {
   readonly warn: (message: string) => void;
 }
 
-export function tellIfBehind({ log, clock, warn }: BehindParts): void {
+export function warnIfClockBehind({ log, clock, warn }: BehindParts): void {
   if (log.headTime - clock.now() <= BEHIND_MS_MAX) return;
   const newest = new Date(log.headTime).toISOString();
   const now = new Date(clock.now()).toISOString();

@@ -5,8 +5,8 @@ import { RdbInput } from "../../models/keys/rdb/rdb-input.ts";
 import type { Reading } from "../../models/keys/rdb/rdb-input.ts";
 import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
 import { partsIn } from "../../models/keys/rdb/read-value.ts";
-import { checkTotal, libraryLimits } from "./function-rows.ts";
-import { invalid } from "./script.ts";
+import { checkLibraryLimit, libraryLimits } from "./function-rows.ts";
+import { invalidScriptError } from "./script.ts";
 
 const LIBRARY = 0xf5;
 const END = 0xff;
@@ -29,8 +29,8 @@ function* readSources(): Reading<void, Buffer> {
   for (let count = 1; ; count++) {
     const opcode = (yield 1).readUInt8();
     if (opcode === END) return;
-    if (opcode !== LIBRARY) throw invalid("given type is not a function");
-    checkTotal("libraries", count);
+    if (opcode !== LIBRARY) throw invalidScriptError("given type is not a function");
+    checkLibraryLimit("libraries", count);
     yield yield* input.text();
   }
 }

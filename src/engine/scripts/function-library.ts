@@ -15,8 +15,8 @@ import { toText } from "../../lua/runtime/numbers.ts";
 import { LuaError, perRun } from "../../lua/runtime/state.ts";
 import { isFunction, noValues, readOnlyTable, Table } from "../../lua/runtime/values.ts";
 import type { Closure, Native, Results, Value } from "../../lua/runtime/values.ts";
-import { fail, loadingFields, redisFields, redisState } from "./redis-library.ts";
-import { errorTextOf, invalid, knownFlags } from "./script.ts";
+import { throwRedisError, loadTimeRedisFields, redisFields, redisState } from "./redis-library.ts";
+import { errorTextOf, invalidScriptError, knownScriptFlags } from "./script.ts";
 
 /** Names are limited in length because they are part of row keys. */
 export const NAME_BYTES_MAX = 256;
@@ -49,7 +49,7 @@ interface Registration {
 const registry = perRun<{ open?: Map<string, Registration> | undefined }>(() => ({}));
 
 const loadingGlobals = strictTable({
-  redis: strictTable({ ...loadingFields, register_function: register }),
+  redis: strictTable({ ...loadTimeRedisFields, register_function: register }),
 });
 const callingGlobals = createGlobals({
   redis: readOnlyTable({ ...redisFields, register_function: register }),
@@ -63,9 +63,9 @@ export function parseLibrary(source: string): FunctionLibrary {
   const topLevel = compileLibrary(source, loadingGlobals);
   const found = protect(() => registeredBy(topLevel));
   if (found instanceof LuaError) {
-    throw invalid(`Error registering functions: ${errorTextOf(found)}`);
+    throw invalidScriptError(`Error registering functions: ${errorTextOf(found)}`);
   }
-  if (found.size === 0) throw invalid("No functions registered");
+  if (found.size === 0) throw invalidScriptError("No functions registered");
   return { name, source, functions: Array.from(found.values(), ({ info }) => info) };
 }
 
@@ -74,11 +74,11 @@ export function compileLibrary(source: string, globals = callingGlobals): Closur
   const code = source.slice(source.indexOf("\n"));
   const topLevel = protect(() => compile(code, "user_function", globals));
   if (!(topLevel instanceof LuaError)) return topLevel;
-  throw invalid(`Error compiling function: ${toText(topLevel.value)}`);
+  throw invalidScriptError(`Error compiling function: ${toText(topLevel.value)}`);
 }
 
 /** Returns a native function that instantiates the library afresh and calls the named function. */
-export function entryPoint(topLevel: Closure, name: string): Native {
+export function functionEntryPoint(topLevel: Closure, name: string): Native {
   return (args) => {
     const redis = redisState();
     const { warn } = redis;
@@ -91,22 +91,23 @@ export function entryPoint(topLevel: Closure, name: string): Native {
 }
 
 function libraryName(source: string): string {
-  if (!source.startsWith("#!")) throw invalid("Missing library metadata");
+  if (!source.startsWith("#!")) throw invalidScriptError("Missing library metadata");
   const end = source.indexOf("\n");
-  if (end < 0) throw invalid("Invalid library metadata");
+  if (end < 0) throw invalidScriptError("Invalid library metadata");
   const [engine = "", ...options] = source.slice("#!".length, end).trimEnd().split(/\s+/, 3);
   const names = options.map((option) => {
-    if (!/^name=/i.test(option)) throw invalid(`Invalid metadata value given: ${option}`);
+    if (!/^name=/i.test(option))
+      throw invalidScriptError(`Invalid metadata value given: ${option}`);
     return option.slice("name=".length).replace(/^(["'])(.*)\1$/, "$2");
   });
   const [name] = names;
-  if (name === undefined) throw invalid("Library name was not given");
+  if (name === undefined) throw invalidScriptError("Library name was not given");
   if (names.length > 1) {
-    throw invalid("Invalid metadata value, name argument was given multiple times");
+    throw invalidScriptError("Invalid metadata value, name argument was given multiple times");
   }
   const fault = faultOfName(name);
-  if (fault !== undefined) throw invalid(fault);
-  if (engine.toLowerCase() !== "lua") throw invalid(`Engine '${engine}' not found`);
+  if (fault !== undefined) throw invalidScriptError(fault);
+  if (engine.toLowerCase() !== "lua") throw invalidScriptError(`Engine '${engine}' not found`);
   return name;
 }
 
@@ -129,53 +130,63 @@ function registeredBy(topLevel: Closure): ReadonlyMap<string, Registration> {
 
 function register(args: Arguments): Results {
   const { open } = registry();
-  if (open === undefined) fail(`${registerName} can only be called on FUNCTION LOAD command`);
-  if (args.length < 1 || args.length > 2) fail(`wrong number of arguments to ${registerName}`);
+  if (open === undefined)
+    throwRedisError(`${registerName} can only be called on FUNCTION LOAD command`);
+  if (args.length < 1 || args.length > 2)
+    throwRedisError(`wrong number of arguments to ${registerName}`);
   allocate(REGISTRATION_BYTES);
   const registration = args.length === 1 ? fromNamed(args) : fromPositional(args);
   const fault = faultOfName(registration.info.name);
-  if (fault !== undefined) fail(fault);
+  if (fault !== undefined) throwRedisError(fault);
   const name = registration.info.name.toLowerCase();
-  if (open.has(name)) fail("Function already exists in the library");
+  if (open.has(name)) throwRedisError("Function already exists in the library");
   open.set(name, registration);
   return noValues;
 }
 
 function fromPositional([first, callback]: Arguments): Registration {
-  const name = toText(first) ?? fail(`first argument to ${registerName} must be a string`);
-  if (!isFunction(callback)) fail(`second argument to ${registerName} must be a function`);
+  const name =
+    toText(first) ?? throwRedisError(`first argument to ${registerName} must be a string`);
+  if (!isFunction(callback))
+    throwRedisError(`second argument to ${registerName} must be a function`);
   return { info: { name, flags: [] }, callback };
 }
 
 function fromNamed([fields]: Arguments): Registration {
   if (!(fields instanceof Table)) {
     const expected = "Lua table (representing named arguments)";
-    fail(`calling ${registerName} with a single argument is only applicable to ${expected}.`);
+    throwRedisError(
+      `calling ${registerName} with a single argument is only applicable to ${expected}.`,
+    );
   }
   const given = `argument given to ${registerName}`;
-  if (!fields.keys().every((key) => namedArguments.includes(key))) fail(`unknown ${given}`);
+  if (!fields.keys().every((key) => namedArguments.includes(key)))
+    throwRedisError(`unknown ${given}`);
   const textField = (field: string): string | undefined => {
     const value = fields.get(field);
     if (value === undefined) return undefined;
-    return toText(value) ?? fail(`${field} ${given} must be a string`);
+    return toText(value) ?? throwRedisError(`${field} ${given} must be a string`);
   };
   const name = textField("function_name");
   const description = textField("description");
   const callback = fields.get("callback");
   const flags = flagsIn(fields.get("flags"));
-  if (name === undefined) fail(`${registerName} must get a function name argument`);
-  if (callback === undefined) fail(`${registerName} must get a callback argument`);
-  if (!isFunction(callback)) fail(`callback ${given} must be a function`);
+  if (name === undefined) throwRedisError(`${registerName} must get a function name argument`);
+  if (callback === undefined) throwRedisError(`${registerName} must get a callback argument`);
+  if (!isFunction(callback)) throwRedisError(`callback ${given} must be a function`);
   return { info: { name, description, flags }, callback };
 }
 
 function flagsIn(list: Value): readonly string[] {
   if (list === undefined) return [];
   if (!(list instanceof Table)) {
-    fail(`flags argument to ${registerName} must be a table representing function flags`);
+    throwRedisError(
+      `flags argument to ${registerName} must be a table representing function flags`,
+    );
   }
-  spend(list.items.length * knownFlags.length);
+  spend(list.items.length * knownScriptFlags.length);
   const given = list.items.map((item) => toText(item)?.slice(0, NAME_BYTES_MAX).toLowerCase());
-  if (!given.every((flag = "") => knownFlags.includes(flag))) fail("unknown flag given");
-  return knownFlags.filter((flag) => given.includes(flag));
+  if (!given.every((flag = "") => knownScriptFlags.includes(flag)))
+    throwRedisError("unknown flag given");
+  return knownScriptFlags.filter((flag) => given.includes(flag));
 }

@@ -17,7 +17,7 @@ import { NAME_BYTES_MAX } from "./function-library.ts";
 import type { FunctionInfo, FunctionLibrary } from "./function-library.ts";
 import { sha1Hex } from "./redis-library.ts";
 import { loadedScriptsPrefix } from "./script-rows.ts";
-import { invalid } from "./script.ts";
+import { invalidScriptError } from "./script.ts";
 
 /** The limits for all libraries combined. */
 export const libraryLimits = { libraries: 1_000, functions: 10_000, bytes: SOURCE_BYTES_MAX };
@@ -71,12 +71,12 @@ export function storeLibraries(
   if (policy === "FLUSH") flushLibraries(tx);
   if (policy === "REPLACE") for (const { name } of libraries) deleteLibrary(tx, name);
   const all = [...listLibraries(tx), ...libraries.map(rowOf)];
-  checkTotal("libraries", all.length);
-  checkTotal(
+  checkLibraryLimit("libraries", all.length);
+  checkLibraryLimit(
     "functions",
     all.reduce((sum, { functions }) => sum + functions.length, 0),
   );
-  checkTotal(
+  checkLibraryLimit(
     "bytes",
     all.reduce((sum, { bytes }) => sum + bytes, 0),
   );
@@ -97,7 +97,7 @@ export function flushLibraries(tx: Transaction): void {
   for (const { name } of listLibraries(tx)) deleteLibrary(tx, name);
 }
 
-export function checkTotal(unit: keyof typeof libraryLimits, total: number): void {
+export function checkLibraryLimit(unit: keyof typeof libraryLimits, total: number): void {
   if (total <= libraryLimits[unit]) return;
   const expected = `expected at most ${libraryLimits[unit]} in the database`;
   throw new CronosError("TOO_LARGE", `Cannot store ${total} ${unit} of Lua code: ${expected}`);
@@ -105,10 +105,11 @@ export function checkTotal(unit: keyof typeof libraryLimits, total: number): voi
 
 function addLibrary(tx: Transaction, added: FunctionLibrary): void {
   const { name: library, source, functions } = added;
-  if (tx.get(libraryPrefix + library)) throw invalid(`Library '${library}' already exists`);
+  if (tx.get(libraryPrefix + library))
+    throw invalidScriptError(`Library '${library}' already exists`);
   const sha = sha1Hex(source);
   for (const { name, flags } of functions) {
-    if (findFunction(tx, name)) throw invalid(`Function ${name} already exists`);
+    if (findFunction(tx, name)) throw invalidScriptError(`Function ${name} already exists`);
     const row: FunctionRow = { name, flags, library, sha };
     tx.put(functionPrefix + name.toLowerCase(), keyToBytes(JSON.stringify(row)));
   }

@@ -4,9 +4,9 @@
 import type { Closure } from "../../lua/runtime/values.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Session } from "../sessions/session.ts";
-import { compileLibrary, entryPoint, parseLibrary } from "./function-library.ts";
+import { compileLibrary, functionEntryPoint, parseLibrary } from "./function-library.ts";
 import {
-  checkTotal,
+  checkLibraryLimit,
   findFunction,
   libraryLimits,
   librarySource,
@@ -16,7 +16,7 @@ import {
 import type { FunctionRow, LibraryRow, LoadPolicy } from "./function-rows.ts";
 import type { Script } from "./script.ts";
 
-export interface FunctionsParts {
+export interface LuaFunctionsParts {
   /** Returns the newest state, including the session's running operation. */
   rows(session: Session): ReadView;
   /** Runs Lua within the limits of scripts. */
@@ -28,21 +28,21 @@ interface Compiled {
   readonly topLevel: Closure;
 }
 
-export class Functions {
-  readonly #parts: FunctionsParts;
+export class LuaFunctions {
+  readonly #parts: LuaFunctionsParts;
   /**
    * Compiled libraries are keyed by SHA-1, so an entry never goes stale on a change or rollback.
    */
   readonly #cache = new Map<string, Compiled>();
   #cachedBytes = 0;
 
-  constructor(parts: FunctionsParts) {
+  constructor(parts: LuaFunctionsParts) {
     this.#parts = parts;
   }
 
   /** Stores the libraries atomically and returns their names. It must run on the meta shard. */
   load(session: Session, sources: readonly string[], policy: LoadPolicy): string[] {
-    checkTotal(
+    checkLibraryLimit(
       "bytes",
       sources.reduce((sum, source) => sum + source.length, 0),
     );
@@ -66,7 +66,7 @@ export class Functions {
     if (row === undefined) return undefined;
     const { sha, flags, name: functionName } = row;
     const { source, topLevel } = this.#cache.get(sha) ?? this.#compile(rows, row);
-    return { sha, source, flags, functionName, main: entryPoint(topLevel, name) };
+    return { sha, source, flags, functionName, main: functionEntryPoint(topLevel, name) };
   }
 
   #compile(rows: ReadView, { library, sha }: FunctionRow): Compiled {

@@ -14,7 +14,7 @@ const LOG_WARNING = 3;
 const LOGGED_BYTES_MAX = 1_000;
 
 /** Marks the error reply of a command, so that it counts once even if the script returns it. */
-export const countedField = "ignore_error_stats_update";
+export const errorCountedField = "ignore_error_stats_update";
 
 /** Runs a script's commands, whose words are binary strings. Throwing rolls back the script. */
 export interface ScriptHost {
@@ -35,7 +35,7 @@ export const redisState = perRun<RedisState>(() => {
 });
 
 /** The members of `redis` that are available while a function library is being loaded. */
-export const loadingFields = {
+export const loadTimeRedisFields = {
   log,
   LOG_DEBUG: 0,
   LOG_VERBOSE: 1,
@@ -46,7 +46,7 @@ export const loadingFields = {
 };
 
 export const redisFields: Readonly<Record<string, Value>> = {
-  ...loadingFields,
+  ...loadTimeRedisFields,
   call: (args) => {
     const reply = callCommand(args);
     if (reply instanceof Table && reply.get("err") !== undefined) throw new LuaError(reply);
@@ -57,29 +57,31 @@ export const redisFields: Readonly<Record<string, Value>> = {
     const words = wordsOf(args);
     if (words instanceof Table) throw new LuaError(words);
     const isAllowed = must(redisState().host).mayCall(words);
-    return isAllowed ?? fail("Invalid command passed to redis.acl_check_cmd()");
+    return isAllowed ?? throwRedisError("Invalid command passed to redis.acl_check_cmd()");
   },
   error_reply: (args) => withText(args, errorReply),
   status_reply: (args) => withText(args, (text) => new Table().set("ok", text)),
   sha1hex: (args) => {
-    if (args.length !== 1) fail("wrong number of arguments");
+    if (args.length !== 1) throwRedisError("wrong number of arguments");
     const text = toText(args[0]) ?? "";
     spend(COMMAND_STEPS + (text.length >> 2));
     allocate(WORD_BYTES);
     return sha1Hex(text);
   },
   setresp: (args) => {
-    if (args.length !== 1) fail("redis.setresp() requires one argument.");
+    if (args.length !== 1) throwRedisError("redis.setresp() requires one argument.");
     const version = toNumber(args[0]);
-    if (version !== 2 && version !== 3) fail("RESP version must be 2 or 3.");
+    if (version !== 2 && version !== 3) throwRedisError("RESP version must be 2 or 3.");
     redisState().version = version;
     return noValues;
   },
   // The following are no-ops, because every write is replicated and there is no debugger.
   set_repl: (args) => {
-    if (args.length !== 1) fail("redis.set_repl() requires two arguments.");
+    if (args.length !== 1) throwRedisError("redis.set_repl() requires two arguments.");
     if (((toNumber(args[0]) ?? 0) & ~3) === 0) return noValues;
-    return fail("Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.");
+    return throwRedisError(
+      "Invalid replication flags. Use REPL_AOF, REPL_REPLICA, REPL_ALL or REPL_NONE.",
+    );
   },
   replicate_commands: () => true,
   breakpoint: () => false,
@@ -99,7 +101,7 @@ function errorTable(message: string): Table {
   return new Table().set("err", `ERR ${message}`);
 }
 
-export function fail(message: string): never {
+export function throwRedisError(message: string): never {
   throw new LuaError(errorTable(message));
 }
 
@@ -150,9 +152,11 @@ function errorReply(given: string): Table {
 }
 
 function log([first, ...parts]: Arguments): Results {
-  if (parts.length === 0) fail("redis.log() requires two arguments or more.");
-  const level = Math.trunc(toNumber(first) ?? fail("First argument must be a number (log level)."));
-  if (!(level >= 0 && level <= LOG_WARNING)) fail("Invalid debug level.");
+  if (parts.length === 0) throwRedisError("redis.log() requires two arguments or more.");
+  const level = Math.trunc(
+    toNumber(first) ?? throwRedisError("First argument must be a number (log level)."),
+  );
+  if (!(level >= 0 && level <= LOG_WARNING)) throwRedisError("Invalid debug level.");
   if (level < LOG_WARNING) return noValues;
   spend(COMMAND_STEPS * parts.length);
   reserveStack();

@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
-import { evaluatedScripts, flushScripts, loadedScripts, storedSource } from "./script-rows.ts";
+import {
+  evaluatedScripts,
+  flushScripts,
+  loadedScripts,
+  storedScriptSource,
+} from "./script-rows.ts";
 
 test("evaluated scripts are bounded in number and size, and evict no loaded one", async (t) => {
   const { engine } = await memoryEngine();
@@ -10,11 +15,11 @@ test("evaluated scripts are bounded in number and size, and evict no loaded one"
     const rows = (): number => [...tx.range("Pe", "Pf")].length;
     loadedScripts.add(tx, "loaded", "kept");
     for (let n = 0; n < 600; n++) evaluatedScripts.add(tx, String(n), `return ${n}`);
-    const found = ["loaded", "99", "100"].map((sha) => storedSource(tx, sha));
+    const found = ["loaded", "99", "100"].map((sha) => storedScriptSource(tx, sha));
     assert.deepEqual([found, rows()], [["kept", undefined, "return 100"], 1 + 2 * 500]);
     for (const sha of "abc") evaluatedScripts.add(tx, sha, " ".repeat(3e6));
     assert.equal(rows(), 1 + 2 * 2);
     flushScripts(tx);
-    assert.deepEqual([storedSource(tx, "loaded"), rows()], [undefined, 0]);
+    assert.deepEqual([storedScriptSource(tx, "loaded"), rows()], [undefined, 0]);
   });
 });

@@ -32,7 +32,7 @@ function textAt(view: ReadView, key: Key): string | undefined {
   return value && keyFromBytes(value);
 }
 
-export function generationOf(view: ReadView): number {
+export function scriptGeneration(view: ReadView): number {
   return Number(textAt(view, generationKey) ?? 0);
 }
 
@@ -53,7 +53,7 @@ class ScriptQueue {
     if (this.source(tx, sha) !== undefined) return;
     const known = this.#head(tx);
     if (known === undefined) this.clear(tx);
-    const head = known ?? { generation: generationOf(tx), first: 0, count: 0, bytes: 0 };
+    const head = known ?? { generation: scriptGeneration(tx), first: 0, count: 0, bytes: 0 };
     tx.put(this.#sourceKey(sha), keyToBytes(source));
     tx.put(this.#numberKey(head.first + head.count++), keyToBytes(sha));
     head.bytes += source.length;
@@ -74,7 +74,7 @@ class ScriptQueue {
 
   #head(view: ReadView): QueueHead | undefined {
     const head = JSON.parse(textAt(view, `${this.#prefix}h`) ?? "null") as QueueHead | null;
-    return head?.generation === generationOf(view) ? head : undefined;
+    return head?.generation === scriptGeneration(view) ? head : undefined;
   }
 
   #sourceKey(sha: string): Key {
@@ -89,7 +89,7 @@ class ScriptQueue {
 export const loadedScripts = new ScriptQueue(loadedScriptsPrefix, { count: 1e4, bytes: 16 * MiB });
 export const evaluatedScripts = new ScriptQueue("Pe", { count: 500, bytes: 8 * MiB });
 
-export function storedSource(view: ReadView, sha: string): string | undefined {
+export function storedScriptSource(view: ReadView, sha: string): string | undefined {
   return loadedScripts.source(view, sha) ?? evaluatedScripts.source(view, sha);
 }
 
@@ -97,5 +97,5 @@ export function flushScripts(tx: Transaction): void {
   tx.useReserve();
   loadedScripts.clear(tx);
   evaluatedScripts.clear(tx);
-  tx.put(generationKey, keyToBytes(String(generationOf(tx) + 1)));
+  tx.put(generationKey, keyToBytes(String(scriptGeneration(tx) + 1)));
 }

@@ -10,9 +10,9 @@ import { toText } from "../../lua/runtime/numbers.ts";
 import { LuaError } from "../../lua/runtime/state.ts";
 import { firstOf, readOnlyTable, Table } from "../../lua/runtime/values.ts";
 import type { Closure, Native, Value } from "../../lua/runtime/values.ts";
-import { countedField, redisFields } from "./redis-library.ts";
+import { errorCountedField, redisFields } from "./redis-library.ts";
 
-export const knownFlags: readonly string[] = [
+export const knownScriptFlags: readonly string[] = [
   "no-writes",
   "allow-oom",
   "allow-stale",
@@ -40,26 +40,29 @@ export interface Script {
 /** Compiles a script, or throws INVALID_ARGUMENT. Call it inside runLua(). */
 export function compileScript(source: string, sha: string): Script {
   const start = source.startsWith("#!") ? source.indexOf("\n") : 0;
-  if (start < 0) throw invalid("Invalid script shebang");
+  if (start < 0) throw invalidScriptError("Invalid script shebang");
   const flags = start === 0 ? undefined : flagsOf(source.slice(0, start));
   const main = protect(() => compile(source.slice(start), "user_script", globals));
   if (!(main instanceof LuaError)) return { sha, source, flags, main };
-  throw invalid(`Error compiling script (new function): ${toText(main.value)}`);
+  throw invalidScriptError(`Error compiling script (new function): ${toText(main.value)}`);
 }
 
-export function invalid(message: string): CronosError {
+export function invalidScriptError(message: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", Buffer.from(message, "latin1").toString());
 }
 
 function flagsOf(shebang: string): readonly string[] {
   const [engine, ...options] = shebang.trimEnd().split(/\s+/);
-  if (engine !== "#!lua") throw invalid(`Unexpected engine in script shebang: ${engine}`);
+  if (engine !== "#!lua")
+    throw invalidScriptError(`Unexpected engine in script shebang: ${engine}`);
   const flags = options.flatMap((option) => {
-    if (!option.startsWith("flags=")) throw invalid(`Unknown lua shebang option: ${option}`);
+    if (!option.startsWith("flags="))
+      throw invalidScriptError(`Unknown lua shebang option: ${option}`);
     return option === "flags=" ? [] : option.slice("flags=".length).split(",");
   });
-  const unknown = flags.find((flag) => !knownFlags.includes(flag));
-  if (unknown !== undefined) throw invalid(`Unexpected flag in script shebang: ${unknown}`);
+  const unknown = flags.find((flag) => !knownScriptFlags.includes(flag));
+  if (unknown !== undefined)
+    throw invalidScriptError(`Unexpected flag in script shebang: ${unknown}`);
   return flags;
 }
 
@@ -80,10 +83,10 @@ export function callScript(
     const outcome = protect(() => call(main, functionName === undefined ? [] : tables));
     if (!(outcome instanceof LuaError)) return firstOf(outcome);
     const { value, site } = outcome;
-    const isCounted = value instanceof Table && value.get(countedField);
+    const isCounted = value instanceof Table && value.get(errorCountedField);
     const position = site === undefined ? "" : `, on @${site.chunk}:${site.line}.`;
     const message = `${errorTextOf(outcome)} script: ${functionName ?? sha}${position}`;
-    return new Table().set("err", message).set(countedField, isCounted);
+    return new Table().set("err", message).set(errorCountedField, isCounted);
   } finally {
     globals.set("KEYS", noArguments).set("ARGV", noArguments);
   }

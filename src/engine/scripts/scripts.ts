@@ -14,18 +14,18 @@ import type { Random } from "../../ports/random.ts";
 import { isInternalError } from "../../shard/operation.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { RareWarnings } from "../common/rare-warnings.ts";
+import { ThrottledWarnings } from "../common/rare-warnings.ts";
 import type { EngineSettings } from "../common/settings.ts";
 import type { Session } from "../sessions/session.ts";
-import { Functions } from "./functions.ts";
+import { LuaFunctions } from "./functions.ts";
 import { redisState, sha1Hex } from "./redis-library.ts";
 import type { ScriptHost } from "./redis-library.ts";
 import {
   evaluatedScripts,
   flushScripts,
-  generationOf,
+  scriptGeneration,
   loadedScripts,
-  storedSource,
+  storedScriptSource,
 } from "./script-rows.ts";
 import { callScript, compileScript } from "./script.ts";
 import type { Script } from "./script.ts";
@@ -75,7 +75,7 @@ export class Scripts {
   share: ((source: string) => void) | undefined;
   /** Runs that take longer than this are logged. 0 disables the log. */
   slowMs = 5_000;
-  readonly functions = new Functions({
+  readonly functions = new LuaFunctions({
     rows: (session) => this.#rows(session),
     limited: (work) => {
       return this.#limited(0, () => {
@@ -87,7 +87,7 @@ export class Scripts {
   readonly #shard: Shard;
   readonly #random: Random;
   readonly #gauges: Gauges;
-  readonly #warnings: RareWarnings;
+  readonly #warnings: ThrottledWarnings;
   readonly #warn: (message: string) => void;
   /** The compiled scripts by SHA-1, least recently used first. */
   readonly #cache = new Map<string, Cached>();
@@ -99,7 +99,7 @@ export class Scripts {
   #last: Script | undefined;
 
   constructor(shard: Shard, parts: ScriptsParts) {
-    const warnings = new RareWarnings(parts);
+    const warnings = new ThrottledWarnings(parts);
     this.#warnings = warnings;
     this.#shard = shard;
     this.#random = parts.random;
@@ -129,14 +129,14 @@ export class Scripts {
     const rows = this.#rows(session);
     const cached = this.#use(sha);
     if (cached !== undefined || sha.length !== SHA_LENGTH) return cached?.script;
-    const source = storedSource(rows, sha);
+    const source = storedScriptSource(rows, sha);
     return source === undefined ? undefined : this.#compiled(source).script;
   }
 
   has(session: Session, sha: string): boolean {
     const rows = this.#rows(session);
     if (sha.length !== SHA_LENGTH) return false;
-    return this.#cache.has(sha) || storedSource(rows, sha) !== undefined;
+    return this.#cache.has(sha) || storedScriptSource(rows, sha) !== undefined;
   }
 
   /**
@@ -223,7 +223,7 @@ export class Scripts {
   #rows(session?: Session): ReadView {
     const isInOperation = session?.isAtomic === true && session.transaction === undefined;
     const rows = isInOperation ? session.view() : this.#shard.tip;
-    const generation = generationOf(rows);
+    const generation = scriptGeneration(rows);
     if (generation !== this.#generation) {
       this.#generation = generation;
       this.#cache.clear();

@@ -32,7 +32,7 @@ export interface DurableState {
   readonly index: number;
 }
 
-export interface Binding {
+export interface CallBinding {
   readonly namespace: NamespaceLookup;
   readonly transaction: InteractiveTransaction | undefined;
   readonly snapshot?: DurableState;
@@ -46,11 +46,11 @@ export class CallContext {
   /** The call's transaction, which may have ended. If undefined, each write commits by itself. */
   readonly transaction: InteractiveTransaction | undefined;
   readonly #state: SessionState;
-  readonly #binding: Binding;
+  readonly #binding: CallBinding;
   /** The last result of inNamespace(), so that a loop resolves its namespace only once. */
   #sibling: CallContext | undefined;
 
-  constructor(state: SessionState, binding: Binding) {
+  constructor(state: SessionState, binding: CallBinding) {
     this.transaction = binding.transaction;
     this.#state = state;
     this.#binding = binding;
@@ -200,7 +200,7 @@ export class CallContext {
   }
 
   #commitAlone<T>(operation: (tx: Transaction) => T): T {
-    if (this.#binding.isClosed) throw connectionClosed();
+    if (this.#binding.isClosed) throw connectionClosedError();
     const { shard, visibility, scriptTime } = this.#state;
     try {
       const result = shard.run(operation, { mayRead: scriptTime !== undefined });
@@ -214,6 +214,6 @@ export class CallContext {
   }
 }
 
-export function connectionClosed(): CronosError {
+export function connectionClosedError(): CronosError {
   return new CronosError("CLOSED", "The connection was closed");
 }

@@ -3,7 +3,7 @@ import { baseId, basePath } from "../../models/namespaces/databases.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import { liveNamespace } from "../keys/assumed-namespace.ts";
+import { requireLiveNamespace } from "../keys/assumed-namespace.ts";
 import type { SessionState } from "./session-state.ts";
 
 /** Placeholder id of a namespace that has not been resolved yet. */
@@ -39,7 +39,7 @@ export class NamespaceLookup {
     if (this.#namespace === globalNamespace) return globalNamespace;
     const state = this.#state;
     if (state.assumed?.name === this.#namespace.name) {
-      const live = liveNamespace(state.assumed);
+      const live = requireLiveNamespace(state.assumed);
       state.assumedPaths.set(baseId(live.id), basePath(live.name));
       return live;
     }

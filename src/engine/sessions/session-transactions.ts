@@ -19,8 +19,8 @@ import { exclusiveFootprint } from "../../shard/turns.ts";
 import type { TransactionFootprint, RetryPriority } from "../../shard/turns.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { RareWarnings } from "../common/rare-warnings.ts";
-import { rowName } from "../common/row-name.ts";
+import type { ThrottledWarnings } from "../common/rare-warnings.ts";
+import { describeRow } from "../common/row-name.ts";
 import type { CallContext } from "./call-context.ts";
 import type { SessionState } from "./session-state.ts";
 
@@ -29,7 +29,7 @@ interface SessionTransactionsParts {
   readonly clock: Clock;
   readonly namespaces: NamespacesService;
   readonly metrics: EngineMetrics;
-  readonly warnings: RareWarnings;
+  readonly warnings: ThrottledWarnings;
 }
 
 /** The members of Session that its transactions use. */
@@ -63,15 +63,15 @@ export class SessionTransactions {
     this.#failed = undefined;
     const turn = failed === undefined ? undefined : this.#parts.shard.turns.take(failed);
     if (isExclusive && turn !== undefined) turn.onOverdue = (ms) => this.#heldTooLong(ms);
-    if (turn !== undefined) return this.#beginInTurn(turn);
+    if (turn !== undefined) return this.#beginWithPriority(turn);
     if (isExclusive) {
       throw new CronosError("OVERLOADED", "Transaction cannot be exclusive: too many are waiting");
     }
-    this.#session.useTransaction(this.#parts.shard.begin({ onTimeout: this.#tellTimeout }));
+    this.#session.useTransaction(this.#parts.shard.begin({ onTimeout: this.#reportTimeout }));
     return undefined;
   }
 
-  readonly #tellTimeout = (timeoutMs: number): void => {
+  readonly #reportTimeout = (timeoutMs: number): void => {
     this.#parts.metrics.count("transactionTimeouts");
     const time = `${timeoutMs / 1_000} s`;
     this.#parts.warnings.tell("timeout", `Transaction was rolled back: it was idle for ${time}`);
@@ -85,7 +85,7 @@ export class SessionTransactions {
     );
   }
 
-  async #beginInTurn(turn: RetryPriority): Promise<void> {
+  async #beginWithPriority(turn: RetryPriority): Promise<void> {
     const { context } = this.#session;
     await turn.begun;
     // Writers that were waiting out backpressure run first.
@@ -95,7 +95,7 @@ export class SessionTransactions {
       if (context.isAbandoned) turn.end();
       else
         this.#session.useTransaction(
-          this.#parts.shard.begin({ turn, onTimeout: this.#tellTimeout }),
+          this.#parts.shard.begin({ turn, onTimeout: this.#reportTimeout }),
         );
     } catch (error) {
       turn.end();
@@ -128,7 +128,7 @@ export class SessionTransactions {
       const { key } = error.details;
       if (typeof key !== "string") throw error;
       const { namespaceNames } = this.#state;
-      const name = rowName(
+      const name = describeRow(
         key,
         (id) => namespaceNames.get(id) ?? this.#parts.namespaces.pathOf(id),
       );

@@ -18,14 +18,14 @@ import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { liveNamespace } from "../keys/assumed-namespace.ts";
+import { requireLiveNamespace } from "../keys/assumed-namespace.ts";
 import type { AssumedNamespace } from "../keys/assumed-namespace.ts";
 import type { KeyWaiters } from "../keys/key-waiters.ts";
-import type { KeysShared } from "../keys/keys-shared.ts";
+import type { SharedKeyState } from "../keys/keys-shared.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
-import type { RareWarnings } from "../common/rare-warnings.ts";
-import { SessionKeys } from "../keys/session-keys.ts";
+import type { ThrottledWarnings } from "../common/rare-warnings.ts";
+import { SessionKeyContext } from "../keys/session-keys.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import { CallContext } from "./call-context.ts";
@@ -39,21 +39,21 @@ import type { ZMapWatch, ZMapWatches } from "../keys/zmap-watches.ts";
 export interface SessionHost {
   readonly shard: Shard;
   readonly clock: Clock;
-  readonly keys: KeysShared;
+  readonly keys: SharedKeyState;
   readonly namespaces: NamespacesService;
   readonly zmapWatches: ZMapWatches;
   readonly metrics: EngineMetrics;
-  readonly warnings: RareWarnings;
+  readonly warnings: ThrottledWarnings;
 }
 
 /** Begins and ends a session's transactions: the session itself, or a cross-shard coordinator. */
-export type Transactions = Pick<Session, "begin" | "commit" | "rollback" | "outcomeOf">;
+export type TransactionControl = Pick<Session, "begin" | "commit" | "rollback" | "outcomeOf">;
 
 export class Session {
   readonly #state: SessionState;
   readonly #shard: Shard;
   readonly #clock: Clock;
-  readonly #keys: SessionKeys;
+  readonly #keys: SessionKeyContext;
   /** The namespace service. Changes to the namespace tree must be made inside writeApart(). */
   readonly namespaces: NamespacesService;
   readonly #zmapWatches: ZMapWatches;
@@ -78,7 +78,7 @@ export class Session {
     this.#watches = new SessionWatches(shard);
     this.#clock = clock;
     this.namespaces = namespaces;
-    this.#keys = new SessionKeys(keys, globalNamespace);
+    this.#keys = new SessionKeyContext(keys, globalNamespace);
     this.#state = new SessionState(shard, namespaces);
     this.#transactions = new SessionTransactions(host, this, this.#state);
     this.#namespace = new NamespaceLookup(this.#state, globalNamespace.name);
@@ -142,7 +142,7 @@ export class Session {
 
   /** Looks up a namespace without switching to it. Throws the same errors as useNamespace(). */
   findNamespace(name: string): SessionNamespace {
-    if (this.assumed?.name === name) return liveNamespace(this.assumed);
+    if (this.assumed?.name === name) return requireLiveNamespace(this.assumed);
     return this.namespaces.find(this.#shard.tip, name);
   }
 
@@ -168,7 +168,7 @@ export class Session {
   /**
    * Returns the key context for the current namespace and time. It is valid until the next call.
    */
-  keys(): SessionKeys {
+  keys(): SessionKeyContext {
     this.#keys.move(this.namespace, this.now);
     return this.#keys;
   }

@@ -8,16 +8,16 @@ import type { Clock } from "../../ports/clock.ts";
 import type { EventDelivery } from "../events/events-api.ts";
 import { messageId, signedHeaders } from "./signature.ts";
 import { tracedPost } from "./traced-post.ts";
-import type { Outbound, PostAnswer, WebhookRow } from "./webhook.ts";
+import type { WebhookSender, WebhookResponse, WebhookRow } from "./webhook.ts";
 
 /** The longest wait that a receiver can ask for. */
 const RETRY_AFTER_MS_MAX = 3_600_000;
 
-export interface Posting {
+export interface WebhookContext {
   readonly namespace: string;
   readonly group: string;
   readonly row: WebhookRow;
-  readonly outbound: Outbound;
+  readonly outbound: WebhookSender;
   readonly clock: Clock;
   /** Called with the error of each failed attempt. */
   readonly onFailure: (error: string) => void;
@@ -31,7 +31,7 @@ export interface Posting {
  * Posts the event. On a 2xx response the worker acknowledges it; otherwise it is rejected or
  * postponed.
  */
-export async function postEvent(event: EventDelivery, posting: Posting): Promise<void> {
+export async function postEvent(event: EventDelivery, posting: WebhookContext): Promise<void> {
   const { namespace, group, row, outbound, clock } = posting;
   const { topic, id, at, meta, createdAt, attempt, partition, offset, signal } = event;
   const bytes = Buffer.from(event.payload);
@@ -73,14 +73,14 @@ export async function postEvent(event: EventDelivery, posting: Posting): Promise
   }
 }
 
-function errorOf({ status, text }: PostAnswer): string {
+function errorOf({ status, text }: WebhookResponse): string {
   if (status >= 300 && status < 400) return `HTTP ${status}: redirects are not followed`;
   const line = text.replaceAll(/\s+/g, " ").trim();
   return line === "" ? `HTTP ${status}` : `HTTP ${status}: ${line}`;
 }
 
 /** Parses Retry-After, which is either a number of seconds or a date. */
-function delayOf({ retryAfter = "" }: PostAnswer, now: number): number | undefined {
+function delayOf({ retryAfter = "" }: WebhookResponse, now: number): number | undefined {
   const ms = /^\d+$/.test(retryAfter) ? Number(retryAfter) * 1000 : Date.parse(retryAfter) - now;
   return ms > 0 ? Math.min(ms, RETRY_AFTER_MS_MAX) : undefined;
 }

@@ -5,10 +5,14 @@ import { SpanKind, SpanStatusCode } from "@opentelemetry/api";
 import { activeTrace, readTrace, traceFields } from "../../ports/trace-context.ts";
 import type { Carrier } from "../../ports/trace-context.ts";
 import { inSpan, isTracing } from "../../ports/tracing.ts";
-import type { Outbound, Post, PostAnswer } from "./webhook.ts";
+import type { WebhookSender, WebhookPost, WebhookResponse } from "./webhook.ts";
 
-export function tracedPost(outbound: Outbound, post: Post, meta: Carrier): Promise<PostAnswer> {
-  const send = (): Promise<PostAnswer> => {
+export function tracedPost(
+  outbound: WebhookSender,
+  post: WebhookPost,
+  meta: Carrier,
+): Promise<WebhookResponse> {
+  const send = (): Promise<WebhookResponse> => {
     // The context is parsed and reformatted, because `meta` may contain text that is unsafe in a
     // header.
     const published = readTrace(meta);

@@ -43,7 +43,7 @@ export interface WebhookInfo extends Omit<WebhookRow, "secret" | "before" | "hea
   readonly secret?: string | undefined;
 }
 
-export interface Post {
+export interface WebhookPost {
   readonly url: URL;
   readonly headers: Readonly<Record<string, string>>;
   readonly body: Buffer;
@@ -51,7 +51,7 @@ export interface Post {
   readonly signal: AbortSignal;
 }
 
-export interface PostAnswer {
+export interface WebhookResponse {
   readonly status: number;
   /** The beginning of the response body. */
   readonly text: string;
@@ -59,15 +59,15 @@ export interface PostAnswer {
 }
 
 /** The HTTP client through which the server sends webhooks. */
-export interface Outbound {
+export interface WebhookSender {
   /** Returns the reason the URL is not allowed, or undefined if it is. */
   refusalOf(url: URL): string | undefined;
   /** Sends a request. Rejects with a readable message if there is no response. */
-  post(post: Post): Promise<PostAnswer>;
+  post(post: WebhookPost): Promise<WebhookResponse>;
 }
 
 /** Parses a webhook URL. Throws INVALID_ARGUMENT unless it is a valid HTTP or HTTPS URL. */
-export function urlOf(text: string): URL {
+export function parseWebhookUrl(text: string): URL {
   const url = text.length <= URL_CHARACTERS_MAX && URL.canParse(text) ? new URL(text) : undefined;
   if (url?.protocol === "http:" || url?.protocol === "https:") return url;
   throw invalid("url", maskedUrl(text), "a URL that begins with https:// or http://");

@@ -20,19 +20,19 @@ import {
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
-import { bindingUser, workRefusal } from "../operations/binding-rights.ts";
+import { bindingUser, backgroundWorkDenial } from "../operations/binding-rights.ts";
 import { requireAccess } from "../auth/request-auth.ts";
-import { consumerRequests } from "../operations/guarded-events.ts";
+import { consumerAccessRequests } from "../operations/guarded-events.ts";
 import type { Account, Users } from "../auth/users.ts";
-import type { RareWarnings } from "../common/rare-warnings.ts";
+import type { ThrottledWarnings } from "../common/rare-warnings.ts";
 import type { EventsApi, EventWorker } from "../events/events-api.ts";
-import { Viewer } from "../monitor/viewer.ts";
+import { MonitorViewer } from "../monitor/viewer.ts";
 import { customHeaders } from "./custom-headers.ts";
 import { postEvent } from "./post-event.ts";
-import type { Posting } from "./post-event.ts";
+import type { WebhookContext } from "./post-event.ts";
 import { checkSecret, newSecret } from "./signature.ts";
-import { urlOf } from "./webhook.ts";
-import type { Outbound, WebhookInfo, WebhookRequest, WebhookRow } from "./webhook.ts";
+import { parseWebhookUrl } from "./webhook.ts";
+import type { WebhookSender, WebhookInfo, WebhookRequest, WebhookRow } from "./webhook.ts";
 
 const WEBHOOKS_MAX = 1000;
 const defaults = { concurrency: 8, timeoutMs: 15_000 } as const;
@@ -49,7 +49,7 @@ export interface WebhooksParts {
   readonly random: Random;
   readonly model: EventsModel;
   readonly users: Users;
-  readonly warnings: RareWarnings;
+  readonly warnings: ThrottledWarnings;
   readonly warn: (message: string) => void;
   readonly eventsOf: (namespace: string) => EventsApi;
   readonly namespaceName: (id: number) => string | undefined;
@@ -69,7 +69,7 @@ export interface GroupName {
 }
 
 /** Identifies a webhook by its namespace, topic and group. */
-export interface WebhookPlace extends GroupName {
+export interface WebhookRef extends GroupName {
   readonly namespaceId: number;
 }
 
@@ -78,8 +78,8 @@ type CheckedRequest = WebhookRequest & Pick<WebhookRow, "user">;
 /** Stores webhooks on their topics' shards. The caller checks permissions. */
 export interface WebhookStore {
   list(namespaceId: number): Promise<readonly (WebhookInfo & { readonly origin: string })[]>;
-  put(place: WebhookPlace, request: CheckedRequest): Promise<WebhookInfo>;
-  delete(place: WebhookPlace): Promise<boolean>;
+  put(place: WebhookRef, request: CheckedRequest): Promise<WebhookInfo>;
+  delete(place: WebhookRef): Promise<boolean>;
 }
 
 interface Stored {
@@ -111,28 +111,28 @@ export class Webhooks {
   readonly #running = new Map<string, EventWorker>();
   readonly #ending = new Set<Promise<void>>();
   /** The warnings already logged for stopped webhooks, so that each is logged only once. */
-  #toldStopped = new Set<string>();
+  #loggedStopped = new Set<string>();
   /** The HTTP client. While it is undefined, no webhook runs. */
-  #outbound: Outbound | undefined;
-  #isLooking = false;
+  #outbound: WebhookSender | undefined;
+  #isReconcileScheduled = false;
   /** The id of the topic that is about to move to another shard. */
   #leaving: number | undefined;
 
   constructor(parts: WebhooksParts) {
     this.#parts = parts;
-    parts.users.onChange(() => this.#lookSoon());
-    parts.model.consumers.onGroupEnded = () => this.#lookSoon();
-    parts.shard.attach({ rebuild: () => this.#lookSoon() });
+    parts.users.onChange(() => this.#reconcileSoon());
+    parts.model.consumers.onGroupEnded = () => this.#reconcileSoon();
+    parts.shard.attach({ rebuild: () => this.#reconcileSoon() });
   }
 
   /**
    * Starts or restarts all workers. The leader calls this at startup and when the allowed hosts
    * change.
    */
-  start(outbound: Outbound): void {
+  start(outbound: WebhookSender): void {
     this.#outbound = outbound;
     for (const key of this.#running.keys()) this.#end(key);
-    this.#look();
+    this.#reconcile();
   }
 
   async close(): Promise<void> {
@@ -146,14 +146,14 @@ export class Webhooks {
    */
   async suspend(topicId: number): Promise<void> {
     this.#leaving = topicId;
-    this.#look();
+    this.#reconcile();
     await Promise.all(this.#ending);
   }
 
   /** Ends a suspension, and starts the webhooks of topics that have moved to this shard. */
   resume(): void {
     this.#leaving = undefined;
-    this.#lookSoon();
+    this.#reconcileSoon();
   }
 
   async list(caller: WebhookCaller): Promise<WebhookInfo[]> {
@@ -174,9 +174,10 @@ export class Webhooks {
     const { namespace, account } = caller;
     const viewer = this.#allowedToChange(caller, name);
     if (account !== undefined) {
-      for (const need of consumerRequests(name.topic, namespace)) requireAccess(account, need);
+      for (const need of consumerAccessRequests(name.topic, namespace))
+        requireAccess(account, need);
     }
-    const refusal = this.#hostRefusal(urlOf(request.url));
+    const refusal = this.#hostRefusal(parseWebhookUrl(request.url));
     if (refusal !== undefined) throw new CronosError("PERMISSION_DENIED", `Webhook: ${refusal}`);
     if (request.secret !== undefined) checkSecret(request.secret);
     const headers = request.headers && customHeaders(request.headers);
@@ -191,7 +192,7 @@ export class Webhooks {
     return this.store.delete({ ...name, namespaceId });
   }
 
-  #put(place: WebhookPlace, request: CheckedRequest): Promise<WebhookInfo> {
+  #put(place: WebhookRef, request: CheckedRequest): Promise<WebhookInfo> {
     const { shard, model, clock, random, namespaceName } = this.#parts;
     const ref = topicRef(place.namespaceId, place.topic);
     const namespace = namespaceName(place.namespaceId) ?? "";
@@ -215,34 +216,38 @@ export class Webhooks {
         user: request.user,
       };
       tx.put(webhookKey(topic.id, group.name), jsonValue(row));
-      tx.onDurable(() => this.#look());
+      tx.onDurable(() => this.#reconcile());
       const isMade = old === undefined && request.secret === undefined;
       return { ...this.#infoOf({ group, namespace, row }), secret: isMade ? secret : undefined };
     });
   }
 
-  #delete(place: WebhookPlace): Promise<boolean> {
+  #delete(place: WebhookRef): Promise<boolean> {
     const { shard, model } = this.#parts;
     return shard.execute((tx) => {
       const topic = model.catalog.findOpen(topicRef(place.namespaceId, place.topic));
       const key = topic && webhookKey(topic.id, place.group);
       if (key === undefined || tx.get(key) === undefined) return false;
       tx.delete(key);
-      tx.onApplied(() => this.#lookSoon());
+      tx.onApplied(() => this.#reconcileSoon());
       return true;
     });
   }
 
-  #allowedToChange(caller: WebhookCaller, { topic, group }: GroupName): Viewer {
+  #allowedToChange(caller: WebhookCaller, { topic, group }: GroupName): MonitorViewer {
     const viewer = this.#viewerOf(caller);
     viewer.require("createGroup", topic);
     checkWellFormed("Group", group);
     return viewer;
   }
 
-  #viewerOf(caller: WebhookCaller): Viewer {
+  #viewerOf(caller: WebhookCaller): MonitorViewer {
     const { model, namespaceId } = this.#parts;
-    return new Viewer({ ...caller, model, namespaceId: () => namespaceId(caller.namespace) });
+    return new MonitorViewer({
+      ...caller,
+      model,
+      namespaceId: () => namespaceId(caller.namespace),
+    });
   }
 
   #stored(): Stored[] {
@@ -276,8 +281,11 @@ export class Webhooks {
 
   #refusalOf({ group, namespace, row }: Stored): string | undefined {
     if (row.gone === true) return "the receiver answered 410 Gone; set the webhook again to resume";
-    const needs = consumerRequests(group.topic.name, namespace);
-    return this.#hostRefusal(new URL(row.url)) ?? workRefusal(this.#parts.users, row.user, needs);
+    const needs = consumerAccessRequests(group.topic.name, namespace);
+    return (
+      this.#hostRefusal(new URL(row.url)) ??
+      backgroundWorkDenial(this.#parts.users, row.user, needs)
+    );
   }
 
   #hostRefusal(url: URL): string | undefined {
@@ -285,15 +293,15 @@ export class Webhooks {
     return outbound === undefined ? "only the leader sends webhooks" : outbound.refusalOf(url);
   }
 
-  #lookSoon(): void {
-    if (this.#isLooking || this.#outbound === undefined) return;
-    this.#isLooking = true;
-    this.#parts.clock.soon(() => this.#look());
+  #reconcileSoon(): void {
+    if (this.#isReconcileScheduled || this.#outbound === undefined) return;
+    this.#isReconcileScheduled = true;
+    this.#parts.clock.soon(() => this.#reconcile());
   }
 
   /** Starts and stops workers to match the stored webhooks that are currently allowed to run. */
-  #look(): void {
-    this.#isLooking = false;
+  #reconcile(): void {
+    this.#isReconcileScheduled = false;
     const outbound = this.#outbound;
     if (outbound === undefined) return;
     const wanted = new Map<string, Stored>();
@@ -305,18 +313,18 @@ export class Webhooks {
       if (refusal === undefined) wanted.set(JSON.stringify([group.id, namespace, row]), stored);
       else stopped.add(`${titleOf(group)} in namespace ${namespace} is stopped: ${refusal}`);
     }
-    for (const text of stopped) if (!this.#toldStopped.has(text)) this.#parts.warn(text);
-    this.#toldStopped = stopped;
+    for (const text of stopped) if (!this.#loggedStopped.has(text)) this.#parts.warn(text);
+    this.#loggedStopped = stopped;
     for (const key of this.#running.keys()) if (!wanted.has(key)) this.#end(key);
     for (const [key, stored] of wanted) {
       if (!this.#running.has(key)) this.#running.set(key, this.#work(stored, outbound));
     }
   }
 
-  #work({ group, namespace, row }: Stored, outbound: Outbound): EventWorker {
+  #work({ group, namespace, row }: Stored, outbound: WebhookSender): EventWorker {
     const { clock, eventsOf } = this.#parts;
     const onFailure = (error: string): void => this.#warn(group, `failed: ${error}`);
-    const posting: Posting = {
+    const posting: WebhookContext = {
       namespace,
       group: group.name,
       row,
@@ -341,7 +349,7 @@ export class Webhooks {
       if (stored === undefined || !jsonValue(row).equals(stored)) return;
       tx.put(key, jsonValue({ ...row, gone: true }));
     });
-    this.#look();
+    this.#reconcile();
   }
 
   #end(key: string): void {

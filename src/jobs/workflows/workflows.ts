@@ -8,7 +8,7 @@ import {
   number,
   oneOf,
   optional,
-  positive,
+  positiveInt32,
   text,
 } from "../../engine/common/shape.ts";
 import { checkId } from "../../engine/events/batch-queries.ts";
@@ -42,7 +42,7 @@ const workOptions = fields<Pick<JobWorkOptions, "concurrency" | "onFailure">>({
 
 const runQuery = fields<WorkflowRunQuery>({
   state: optional(oneOf(["running", "waiting", "completed", "failed", "cancelled"])),
-  limit: optional(positive),
+  limit: optional(positiveInt32),
   after: optional(text),
 });
 

@@ -3,7 +3,7 @@
  * counts towards the connection limit only while it has a request in progress.
  */
 import type { FastifyReply, FastifyRequest } from "fastify";
-import type { Limits, RequestPlace } from "../../engine/limits/limits.ts";
+import type { Limits, RequestScope } from "../../engine/limits/limits.ts";
 import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import type { HttpBackend } from "./route.ts";
 
@@ -14,7 +14,7 @@ interface BusyConnection {
 
 export interface Admission {
   readonly limits: Limits;
-  readonly place: RequestPlace;
+  readonly place: RequestScope;
   /** The size of the body, as far as it is known before the body is read. */
   readonly bodyBytes: number;
 }

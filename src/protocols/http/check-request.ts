@@ -8,7 +8,7 @@
 import type { FastifyRequest } from "fastify";
 import { CronosError } from "../../base/errors.ts";
 import { invalid, oneOfNames } from "../../base/invalid-argument.ts";
-import { counted } from "../../engine/operations/audit-texts.ts";
+import { countWithNoun } from "../../engine/operations/audit-texts.ts";
 import { coerceQuery } from "./coerce-query.ts";
 import { isInNamespace, namespaceParameter } from "./route.ts";
 import type { Route, RouteRequest } from "./route.ts";
@@ -106,11 +106,11 @@ function invalidBy(fault: Fault, outer: string, others: readonly string[]): Cron
 const limits: Readonly<Record<string, (limit: number) => string>> = {
   minimum: (limit) => `${limit} or more`,
   maximum: (limit) => `${limit} or less`,
-  minLength: (limit) => `at least ${counted(limit, "character")}`,
-  maxLength: (limit) => `at most ${counted(limit, "character")}`,
-  minItems: (limit) => `at least ${counted(limit, "item")}`,
-  maxItems: (limit) => `at most ${counted(limit, "item")}`,
-  minProperties: (limit) => `at least ${counted(limit, "field")}`,
+  minLength: (limit) => `at least ${countWithNoun(limit, "character")}`,
+  maxLength: (limit) => `at most ${countWithNoun(limit, "character")}`,
+  minItems: (limit) => `at least ${countWithNoun(limit, "item")}`,
+  maxItems: (limit) => `at most ${countWithNoun(limit, "item")}`,
+  minProperties: (limit) => `at least ${countWithNoun(limit, "field")}`,
 };
 
 function expectation(fault: Fault): string {

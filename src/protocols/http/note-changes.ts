@@ -1,8 +1,8 @@
 /** Records the changes that operators make over HTTP in the audit log. */
 import type { FastifyRequest } from "fastify";
 import type { AuditEntry, Actor } from "../../engine/auth/change-log.ts";
-import { notedEvents } from "../../engine/operations/noted-events.ts";
-import { fieldsText } from "../../engine/operations/audit-texts.ts";
+import { auditedEvents } from "../../engine/operations/noted-events.ts";
+import { formatAuditFields } from "../../engine/operations/audit-texts.ts";
 import { hiddenText } from "../../engine/operations/payload-rights.ts";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { defaultUser } from "../../engine/auth/users.ts";
@@ -34,7 +34,12 @@ function taskEntry(verb: string, states: readonly BulkTask["state"][] | undefine
     const ids = filter.id === undefined ? undefined : [filter.id];
     // Hide the search text: everyone who can see the topic can read this entry, even without
     // permission to see payloads.
-    const detail = fieldsText({ task: id, action, ...filter, text: filter.text && hiddenText });
+    const detail = formatAuditFields({
+      task: id,
+      action,
+      ...filter,
+      text: filter.text && hiddenText,
+    });
     return { operation: `${verb} task`, topic, group, ids, detail };
   };
 }
@@ -75,7 +80,7 @@ const entries: Readonly<Record<string, Words>> = {
     return ifDeleted(answer) && { operation: "deleted the binding", detail: name };
   },
   putLimits: ({ kind, name }, body) => {
-    const detail = fieldsText({ [`${kind}`]: name, ...(body as object) });
+    const detail = formatAuditFields({ [`${kind}`]: name, ...(body as object) });
     return { operation: "set limits", detail };
   },
   deleteLimits: ({ kind, name }, _body, answer) => {
@@ -108,7 +113,7 @@ export function notingHandler(route: Route): Handle {
     const { changes } = users;
     const actor = actorOf(request, backend);
     const namespace = caller?.namespace;
-    const events = namespace && notedEvents(backend.events, { changes, actor, namespace });
+    const events = namespace && auditedEvents(backend.events, { changes, actor, namespace });
     const answer = await route.handle(asked, { ...backend, events: events || backend.events });
     const entry = entries[name]?.(asked.params as Names, asked.body, answer.body as object);
     if (entry) await changes.note(actor, { ...entry, namespace });

@@ -3,11 +3,11 @@
  * long queries can be listed, paused and killed like RESP connections.
  */
 import type { FastifyInstance, FastifyRequest } from "fastify";
-import { accountOf, userNameIn } from "../../engine/auth/request-auth.ts";
+import { accountForHeader, userNameInHeader } from "../../engine/auth/request-auth.ts";
 import { documentOperations } from "../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../engine/operations/event-operations.ts";
-import { consumerRequests } from "../../engine/operations/guarded-events.ts";
-import { hasLost } from "../../engine/auth/lost-rights.ts";
+import { consumerAccessRequests } from "../../engine/operations/guarded-events.ts";
+import { hasLostPermission } from "../../engine/auth/lost-rights.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import type { UserChange, Users } from "../../engine/auth/users.ts";
@@ -81,10 +81,10 @@ class OpenRequest implements Client {
 
   get userName(): string {
     const header = this.#request.headers.authorization;
-    if (this.#isAboutEvents) return userNameIn(header);
+    if (this.#isAboutEvents) return userNameInHeader(header);
     const credentials = seriesCredentials(this.#query, header);
     if ("name" in credentials) return credentials.name;
-    return credentials.kind === "none" ? userNameIn(undefined) : "";
+    return credentials.kind === "none" ? userNameInHeader(undefined) : "";
   }
 
   get consumes(): readonly Consumption[] {
@@ -116,8 +116,8 @@ class OpenRequest implements Client {
     if (users === undefined) return;
     const { isOn } = change.account.access.state;
     const header = this.#request.headers.authorization;
-    const isKnown = this.#isAboutEvents ? accountOf(users, header) === change.account : isOn;
-    if (!change.isDeleted && isKnown && !hasLost(change, this.#needs)) return;
+    const isKnown = this.#isAboutEvents ? accountForHeader(users, header) === change.account : isOn;
+    if (!change.isDeleted && isKnown && !hasLostPermission(change, this.#needs)) return;
     if (this.#isAboutEvents && !/^\/api\/v1\/(?:reload|command)$/.test(this.#path)) this.end();
     // Allow time for the response, because this very request may have dropped the user or changed
     // the password.
@@ -133,14 +133,14 @@ class OpenRequest implements Client {
    * The permissions that the request must keep until it ends. Time-series streams check theirs
    * separately.
    */
-  get #needs(): ReturnType<typeof consumerRequests> {
+  get #needs(): ReturnType<typeof consumerAccessRequests> {
     const topic = this.#param("topic");
     const bucket = this.#param("bucket");
     if (bucket !== undefined && this.#path.endsWith("/watch")) {
       return documentOperations.watch.needs([], { namespace: this.#namespace, bucket });
     }
     if (topic === undefined) return [];
-    if (this.#path.endsWith("/subscribe")) return consumerRequests(topic, this.#namespace);
+    if (this.#path.endsWith("/subscribe")) return consumerAccessRequests(topic, this.#namespace);
     if (this.#path.endsWith("/result")) {
       return eventOperations.result.needs([topic], { namespace: this.#namespace });
     }

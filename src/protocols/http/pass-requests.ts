@@ -13,7 +13,7 @@ import type {
 import type { Duplex } from "node:stream";
 import { TLSSocket } from "node:tls";
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { queryWrites } from "../../engine/operations/series-operations.ts";
+import { isWritingQuery } from "../../engine/operations/series-operations.ts";
 import type { MetaRoute } from "../leader-route.ts";
 import { readOnlyHeader } from "./console/visits.ts";
 import { withoutPrefix } from "./console/web-settings.ts";
@@ -142,7 +142,7 @@ function onlyReads(method: string, url: string): boolean {
   if (method !== "GET" && method !== "HEAD") return false;
   const parameters = new URLSearchParams(url.slice(url.indexOf("?") + 1));
   const query = parameters.get("q");
-  return query === null || (!parameters.has("params") && !queryWrites(query));
+  return query === null || (!parameters.has("params") && !isWritingQuery(query));
 }
 
 function passedOn(rawHeaders: readonly string[]): string[] {

@@ -5,19 +5,23 @@
 import type { FastifyRequest } from "fastify";
 import { invalid } from "../../base/invalid-argument.ts";
 import { adminRequest } from "../../engine/auth/admin-request.ts";
-import { figuresRequest } from "../../engine/auth/figures-request.ts";
-import { accountOf, authenticateHeader, requireAccess } from "../../engine/auth/request-auth.ts";
-import { gate } from "../../engine/operations/gate.ts";
+import { statisticsRequest } from "../../engine/auth/figures-request.ts";
+import {
+  accountForHeader,
+  authenticateHeader,
+  requireAccess,
+} from "../../engine/auth/request-auth.ts";
+import { authorizeOperation } from "../../engine/operations/gate.ts";
 import { guardedSeriesKeys } from "../../engine/operations/guarded-series-keys.ts";
 import { guardedEvents } from "../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { readOnlyAccount } from "../../engine/auth/read-only.ts";
-import type { Arguments } from "../../engine/operations/operation.ts";
+import type { OperationArguments } from "../../engine/operations/operation.ts";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { userPrincipal } from "../../engine/series/access/series-principal.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import { globalNamespace } from "../../engine/common/session-namespace.ts";
-import type { RequestPlace } from "../../engine/limits/limits.ts";
+import type { RequestScope } from "../../engine/limits/limits.ts";
 import { visitOf } from "./console/visits.ts";
 import {
   alone,
@@ -103,7 +107,7 @@ function withPermissions(
   const whose = { account, namespace };
   const events = backend.eventsOf?.(namespace) ?? backend.events;
   const encoded = guardedEvents(backend.encoded, whose);
-  const mayRead = (): void => requireAccess(account, figuresRequest(namespace));
+  const mayRead = (): void => requireAccess(account, statisticsRequest(namespace));
   return {
     ...backend,
     events: guardedEvents(events, whose),
@@ -145,13 +149,13 @@ function withPermissions(
  */
 export function checkDocumentAccess(
   { operation }: Route,
-  { asked, args }: { readonly asked: AnyRequest; readonly args: Arguments },
+  { asked, args }: { readonly asked: AnyRequest; readonly args: OperationArguments },
   { caller }: HttpBackend,
 ): void {
   if (caller?.account?.access.isUnrestricted !== false) return;
   if (operation?.rule.categories.includes("document") !== true) return;
   const { bucket } = asked.params as { readonly bucket?: string };
-  gate({ ...caller, bucket }, operation, args);
+  authorizeOperation({ ...caller, bucket }, operation, args);
 }
 
 /**
@@ -162,14 +166,16 @@ export function limitScopeOf(
   { path }: Route,
   request: FastifyRequest,
   { users, seriesAccess }: HttpBackend,
-): RequestPlace | undefined {
+): RequestScope | undefined {
   const { authorization } = request.headers;
   if (isOfSeries({ path })) {
     const credentials = seriesCredentials(new Map(), authorization);
     const sender = seriesAccess?.authenticate(credentials, clientAddressOf(request));
     return typeof sender === "object" ? { account: sender.account, key: sender.key } : undefined;
   }
-  const account = isInNamespace({ path }) ? users && accountOf(users, authorization) : undefined;
+  const account = isInNamespace({ path })
+    ? users && accountForHeader(users, authorization)
+    : undefined;
   if (account === undefined) return undefined;
   const { [namespaceParameter]: named } = request.query as Record<string, unknown>;
   const namespace = typeof named === "string" ? named : homeNamespace(account.access);

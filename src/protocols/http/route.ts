@@ -7,11 +7,11 @@
 import { CronosError } from "../../base/errors.ts";
 import type { IncomingHttpHeaders } from "node:http";
 import type { Readable } from "node:stream";
-import type { KeyOperations } from "../../engine/operations/guarded-series-keys.ts";
+import type { ApiKeyOperations } from "../../engine/operations/guarded-series-keys.ts";
 import type { BrokerReport } from "../../cluster/broker-report.ts";
 import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { ReplicaVerification } from "../../cluster/verify-replicas.ts";
-import type { Arguments, Operation } from "../../engine/operations/operation.ts";
+import type { OperationArguments, Operation } from "../../engine/operations/operation.ts";
 import type { SeriesAccess } from "../../engine/operations/series-access.ts";
 import type { SeriesPrincipal } from "../../engine/series/access/series-principal.ts";
 import type { Login } from "../../engine/auth/logins.ts";
@@ -30,7 +30,7 @@ import type { HttpDocuments } from "./documents/http-documents.ts";
 import type { Check, JsonSchema, Schema } from "./schema.ts";
 import { object } from "./schema.ts";
 import type { ServerControl } from "./server-control.ts";
-import type { Monitors } from "../../engine/monitor/monitors.ts";
+import type { MonitorService } from "../../engine/monitor/monitors.ts";
 import type { LoneCommands } from "../resp/lone-commands.ts";
 import type { Webhooks } from "../../engine/webhooks/webhooks.ts";
 import type { ShardControl } from "../../sharding/shard-control.ts";
@@ -54,7 +54,7 @@ export interface HttpBackend {
   /** The user accounts. If omitted, every client has all permissions. */
   readonly users?: Users;
   /** The service that manages time-series API keys, if the server supports them. */
-  readonly seriesKeys?: KeyOperations;
+  readonly seriesKeys?: ApiKeyOperations;
   /** The access control for time series. If omitted, every client may manage API keys. */
   readonly seriesAccess?: Pick<
     SeriesAccess,
@@ -69,7 +69,7 @@ export interface HttpBackend {
   asker?(): QueryAsker;
   readonly encoded: ConsumersApi;
   /** The service for backlogs, searches and bulk tasks, if the server has one. */
-  readonly monitors?: Pick<Monitors, "of"> | undefined;
+  readonly monitors?: Pick<MonitorService, "of"> | undefined;
   readonly webhooks?: Pick<Webhooks, "list" | "put" | "delete"> | undefined;
   /** Returns the Redis commands, which are loaded on first use. */
   commands?(): Promise<LoneCommands>;
@@ -206,7 +206,7 @@ export interface Route<P = unknown, Q = unknown, B = unknown> {
   /**
    * Extracts the operation's arguments that determine whether it writes and which data it accesses.
    */
-  argumentsOf?(request: RouteRequest<P, Q, B>): Arguments;
+  argumentsOf?(request: RouteRequest<P, Q, B>): OperationArguments;
   readonly tag: string;
   readonly summary: string;
   readonly params: Schema<P>;

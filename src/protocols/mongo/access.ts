@@ -3,7 +3,7 @@ import type { AccessRequest } from "../../engine/auth/access-request.ts";
 import { adminRequest } from "../../engine/auth/admin-request.ts";
 import { replicaSetRule } from "../../engine/auth/roles.ts";
 import { firstDenial } from "../../engine/operations/gate.ts";
-import type { Operation, Place } from "../../engine/operations/operation.ts";
+import type { Operation, OperationScope } from "../../engine/operations/operation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Call, Decode, MongoCommand, OperationCall } from "./command.ts";
 
@@ -11,7 +11,7 @@ import type { Call, Decode, MongoCommand, OperationCall } from "./command.ts";
  * Returns the command's scope: the collection that its first argument names, or else the whole
  * database.
  */
-export function placeOf({ args }: Call): Place {
+export function placeOf({ args }: Call): OperationScope {
   const name = args.value(args.name);
   const bucket = typeof name === "string" && name !== "" ? name : undefined;
   return { namespace: args.database, bucket };

@@ -1,6 +1,6 @@
 /** The state of a connection, as commands see it, and as CLIENT LIST shows it. */
 import type { Denial } from "../../engine/auth/access-request.ts";
-import { isOpen } from "../../engine/auth/users.ts";
+import { isPasswordless } from "../../engine/auth/users.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
@@ -96,7 +96,7 @@ export class MongoClient implements Client {
     this.id = server.clients.nextId();
     this.session = this.#openSession();
     this.account = server.engine.users.default;
-    this.isLoggedIn = isOpen(this.account);
+    this.isLoggedIn = isPasswordless(this.account);
     this.#connectedAt = server.clock.monotonic();
   }
 
@@ -159,7 +159,7 @@ export class MongoClient implements Client {
 
   userChanged({ account, isDeleted }: UserChange): void {
     if (account !== this.account || !this.isLoggedIn) return;
-    const mayStay = this.hasProved ? account.access.state.isOn : isOpen(account);
+    const mayStay = this.hasProved ? account.access.state.isOn : isPasswordless(account);
     if (isDeleted || !mayStay) this.connection.closeSoon();
   }
 
@@ -203,7 +203,7 @@ export class MongoClient implements Client {
     this.login = undefined;
     this.hasProved = false;
     this.account = this.server.engine.users.default;
-    this.isLoggedIn = isOpen(this.account);
+    this.isLoggedIn = isPasswordless(this.account);
   }
 
   /** Starts a wait for new documents of up to `ms`, which cancelWait() ends early. */

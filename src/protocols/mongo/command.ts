@@ -4,7 +4,11 @@
  */
 import type { Timestamp } from "../../bson/types.ts";
 import type { MaybePromise, Once } from "../../engine/documents/documents-api.ts";
-import type { Arguments, Operation, Place } from "../../engine/operations/operation.ts";
+import type {
+  OperationArguments,
+  Operation,
+  OperationScope,
+} from "../../engine/operations/operation.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { MongoClient } from "./client.ts";
 import type { Answer } from "./request/answer.ts";
@@ -34,9 +38,9 @@ export interface CommandLookup {
 }
 
 /** An operation that a command runs. */
-export interface OperationCall extends Place {
+export interface OperationCall extends OperationScope {
   readonly operation: Pick<Operation, "needs" | "writes">;
-  readonly args?: Arguments;
+  readonly args?: OperationArguments;
 }
 
 export type Decode = (call: Call) => readonly OperationCall[];

@@ -9,7 +9,7 @@ import { readDocument } from "../../bson/read.ts";
 
 import { encodeDocument } from "../../bson/write.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
-import { changesFollowed } from "../../engine/operations/pipeline-needs.ts";
+import { changeStreamScope } from "../../engine/operations/pipeline-needs.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
@@ -210,7 +210,7 @@ function readSnapshot(call: Call, command: MongoCommand): MaybePromise<Done> {
   }
   // Change streams and pipelines that write need no shared snapshot, because they start from a
   // consistent state anyway.
-  const isStream = changesFollowed(args.value("pipeline") ?? null) !== undefined;
+  const isStream = changeStreamScope(args.value("pipeline") ?? null) !== undefined;
   if (isStream || writesAny(operationsOf(call, command))) return perform(call, command);
   const at = args.document("readConcern")?.get("atClusterTime");
   const { snapshots, documents } = client.server;

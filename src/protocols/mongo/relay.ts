@@ -14,7 +14,7 @@ import { isDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { createPerShard } from "../../cluster/links.ts";
 import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
-import { connectionClosed } from "../../engine/sessions/call-context.ts";
+import { connectionClosedError } from "../../engine/sessions/call-context.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { openNamespaceContext } from "../../sharding/documents/documents-host.ts";
 import { isUnlimited } from "./admit-call.ts";
@@ -112,7 +112,7 @@ export class Relay {
     const { context } = client.session;
     await context.settled();
     await links.whenUp(process);
-    if (context.isAbandoned) throw connectionClosed();
+    if (context.isAbandoned) throw connectionClosedError();
     const ends = { remoteAddress, localAddress, reachedAt };
     client.hasWaited = args.name === "getMore";
     if (client.hasWaited) client.cancelWait = () => service.tell(process, "cancel", id);

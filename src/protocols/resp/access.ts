@@ -4,12 +4,12 @@
  */
 import { keyFromBytes } from "../../base/key.ts";
 import type { AccessRequest, Denial } from "../../engine/auth/access-request.ts";
-import { consumption } from "../../engine/operations/event-operations.ts";
-import { exclusiveRequest } from "../../engine/auth/exclusive-request.ts";
+import { consumePermissions } from "../../engine/operations/event-operations.ts";
+import { beginExclusiveRequest } from "../../engine/auth/exclusive-request.ts";
 import { keyUses } from "../../engine/auth/key-use.ts";
-import type { UsingCommand } from "../../engine/auth/key-use.ts";
-import { libraryRequest } from "../../engine/auth/library-request.ts";
-import { namespaceNeeds } from "../../engine/auth/namespace-access.ts";
+import type { KeyAccessCommand } from "../../engine/auth/key-use.ts";
+import { functionLibraryRequest } from "../../engine/auth/library-request.ts";
+import { namespacePermissions } from "../../engine/auth/namespace-access.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import { firstDenial } from "../../engine/operations/gate.ts";
@@ -20,7 +20,7 @@ import type { CommandGroup, CommandSpec, RespClient } from "./command.ts";
 import { keysOf } from "./command-keys.ts";
 import { isWord } from "./commands/arguments.ts";
 import { needsOfCommands } from "./event-request.ts";
-import { categoriesByName } from "../../engine/operations/redis-categories.ts";
+import { redisCategoriesByCommand } from "../../engine/operations/redis-categories.ts";
 import { ReplyError } from "./reply-error.ts";
 import { withSecondWord } from "./subcommands.ts";
 
@@ -113,16 +113,16 @@ export function denialOf(account: Account, wish: Wish): Denial | undefined {
 
 /** Returns the additional permissions for command variants that affect all users. */
 function furtherNeeds({ spec, args }: Wish): readonly AccessRequest[] {
-  if (spec.name === "BEGIN" && args.length > 0) return [exclusiveRequest];
+  if (spec.name === "BEGIN" && args.length > 0) return [beginExclusiveRequest];
   const changesLibraries = spec.name === "function" && spec.writes?.(args) === true;
-  return changesLibraries ? [libraryRequest(withSecondWord(spec, args).name)] : [];
+  return changesLibraries ? [functionLibraryRequest(withSecondWord(spec, args).name)] : [];
 }
 
 /**
  * Whether ACL rules may restrict the command by its first argument. Only Redis commands allow this.
  */
 export function takesFirstArgument({ name, subcommands }: CommandSpec): boolean {
-  return subcommands === undefined && categoriesByName.has(name);
+  return subcommands === undefined && redisCategoriesByCommand.has(name);
 }
 
 function requestFor(wish: Wish): AccessRequest {
@@ -145,7 +145,7 @@ function requestFor(wish: Wish): AccessRequest {
     channels: isPubSub ? channelsOf(name, args) : [],
     arePatterns: name === "psubscribe",
     ...namespacesOf(asked, wish),
-    ...(command === "event.unsubscribe" ? consumption : {}),
+    ...(command === "event.unsubscribe" ? consumePermissions : {}),
   };
 }
 
@@ -153,7 +153,7 @@ function requestFor(wish: Wish): AccessRequest {
 export function optionsOf(
   name: string,
   args: readonly Buffer[],
-): Pick<UsingCommand, "getsOld" | "getsOnly"> {
+): Pick<KeyAccessCommand, "getsOld" | "getsOnly"> {
   if (name === "set") return { getsOld: args.slice(2).some((arg) => isWord(arg, "GET")) };
   if (name !== "bitfield") return {};
   const writes = args.slice(1).some((arg) => isWord(arg, "SET") || isWord(arg, "INCRBY"));
@@ -171,7 +171,7 @@ function namespacesOf(
 ): Pick<AccessRequest, "namespaces" | "below" | "listed" | "rules" | "inOne"> {
   if (group === "namespace") {
     const [word = "", ...paths] = args.map(String);
-    return namespaceNeeds(word.toLowerCase(), paths, (path) => session.namespacesBelow(path));
+    return namespacePermissions(word.toLowerCase(), paths, (path) => session.namespacesBelow(path));
   }
   if (name === "flushall") return { namespaces: [], inOne: "FLUSHDB" };
   const isHelp = spec.subcommands !== undefined && args[0]?.toString().toLowerCase() === "help";

@@ -2,10 +2,13 @@
  * Determines the ACL categories of a command (@read, @write, @fast …). Redis commands have the same
  * categories as in Redis. For CronosDB's commands they are derived from the flags and the group.
  */
-import { lookingCategories } from "../../engine/operations/payload-rights.ts";
+import { observerCategories } from "../../engine/operations/payload-rights.ts";
 import { rulesByCommand } from "../../engine/operations/table.ts";
 import type { CommandGroup, CommandLookup, CommandSpec } from "./command.ts";
-import { categoriesByName, redisCategories } from "../../engine/operations/redis-categories.ts";
+import {
+  redisCategoriesByCommand,
+  redisCategories,
+} from "../../engine/operations/redis-categories.ts";
 import { asCommand, helpShape } from "./subcommands.ts";
 
 /** The categories of the command groups whose category differs from the group's name. */
@@ -22,7 +25,7 @@ const harmless = new Set(["TICK"]);
 /** Returns the categories without the @, in a fixed order. Subcommands are named `command|word`. */
 export function categoriesOf(spec: Omit<CommandSpec, "handler">): readonly string[] {
   const name = spec.name.toLowerCase();
-  const known = categoriesByName.get(name) ?? rulesByCommand.get(name)?.categories;
+  const known = redisCategoriesByCommand.get(name) ?? rulesByCommand.get(name)?.categories;
   if (known !== undefined) return known;
   const has = (flag: CommandSpec["flags"][number]): boolean => spec.flags.includes(flag);
   const categories: string[] = [];
@@ -55,7 +58,7 @@ export function isRuleCategory(name: string, table: CommandLookup): boolean {
 /** Returns the names of all categories. */
 export function allCategories(table: CommandLookup): ReadonlySet<string> {
   const own = withSecondWords(table).flatMap(categoriesOf);
-  return new Set([...redisCategories, ...lookingCategories, ...own]);
+  return new Set([...redisCategories, ...observerCategories, ...own]);
 }
 
 /** Returns all commands, each followed by its subcommands as `command|word`. */

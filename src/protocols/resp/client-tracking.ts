@@ -9,7 +9,7 @@ import { keyFromBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Access } from "../../engine/auth/access.ts";
 import type { KeyTracker, KeyTracking } from "../../engine/keys/key-tracking.ts";
-import type { ToldKey } from "../../engine/keys/pubsub.ts";
+import type { NotifiedKey } from "../../engine/keys/pubsub.ts";
 import type { Client } from "../clients.ts";
 import { keysOf } from "./command-keys.ts";
 import { isKeyGroup } from "./key-groups.ts";
@@ -92,7 +92,7 @@ export class ClientTracking implements KeyTracker, Tracking {
     if (cached.length > 0 && !skipsOwn) this.forget(cached);
   }
 
-  mayKnow(about: ToldKey): boolean {
+  mayKnow(about: NotifiedKey): boolean {
     return mayKnow(this.#client.account.access, about);
   }
 
@@ -141,7 +141,7 @@ export function invalidateFor(
 }
 
 /** Whether a user may receive notifications about a key. */
-export function mayKnow(access: Access, { key, namespace }: ToldKey): boolean {
+export function mayKnow(access: Access, { key, namespace }: NotifiedKey): boolean {
   if (access.isUnrestricted) return true;
   return access.mayEnter(namespace) && access.mayUse({ key, reads: true, writes: false });
 }

@@ -1,10 +1,10 @@
 /** The state of a connected client, as commands see it. */
-import { binary } from "../../engine/auth/binary.ts";
-import { isOpen } from "../../engine/auth/users.ts";
+import { toBinaryString } from "../../engine/auth/binary.ts";
+import { isPasswordless } from "../../engine/auth/users.ts";
 import type { Account, UserChange } from "../../engine/auth/users.ts";
 import { homeNamespace } from "../../engine/auth/namespace-access.ts";
-import { hasLost } from "../../engine/auth/lost-rights.ts";
-import { consumerRequests } from "../../engine/operations/guarded-events.ts";
+import { hasLostPermission } from "../../engine/auth/lost-rights.ts";
+import { consumerAccessRequests } from "../../engine/operations/guarded-events.ts";
 import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import { basePath, databaseOfPath, databasePath } from "../../models/namespaces/databases.ts";
 import { endTransaction } from "../clients.ts";
@@ -98,7 +98,7 @@ export class ConnectedClient implements RespClient {
     this.counts = server.clients.stats.of("ping");
     this.session.owner = `client ${this.id} of RESP at ${this.remoteAddress}`;
     this.account = server.engine.users.default;
-    this.authenticated = isOpen(this.account);
+    this.authenticated = isPasswordless(this.account);
     this.#goHome();
     this.subscriptions = new Subscriptions(server.engine.pubsub, (message) => {
       const { about } = message;
@@ -168,9 +168,9 @@ export class ConnectedClient implements RespClient {
   userChanged(change: UserChange): void {
     if (change.account !== this.account) return;
     const needs = [...this.consumes].flatMap(({ topic, namespace }) => {
-      return consumerRequests(topic, namespace);
+      return consumerAccessRequests(topic, namespace);
     });
-    if (change.isDeleted || !this.#keepsChannels() || hasLost(change, needs)) {
+    if (change.isDeleted || !this.#keepsChannels() || hasLostPermission(change, needs)) {
       // The last replies may still be in flight, but other clients must no longer see this client.
       this.server.clients.remove(this);
       this.subscriptions.clear();
@@ -209,7 +209,7 @@ export class ConnectedClient implements RespClient {
    */
   #isForeignDatabase(path: string): boolean {
     const base = basePath(path);
-    return base !== path && base !== binary(basePath(this.session.namespaceName));
+    return base !== path && base !== toBinaryString(basePath(this.session.namespaceName));
   }
 
   /** Enters the user's home namespace. As in Redis, a login keeps the database number. */
@@ -243,7 +243,7 @@ export class ConnectedClient implements RespClient {
     this.readsOld = false;
     this.hasFeeds = false;
     this.account = this.server.engine.users.default;
-    this.authenticated = isOpen(this.account);
+    this.authenticated = isPasswordless(this.account);
     this.#goHome();
   }
 }

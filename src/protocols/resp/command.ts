@@ -11,7 +11,7 @@ import type { KeyRange } from "../../engine/auth/key-range.ts";
 import type { Account, Users } from "../../engine/auth/users.ts";
 import type { EventsScope } from "../../engine/events/events-scope-api.ts";
 import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
-import type { EventTakes } from "../../engine/events/event-take.ts";
+import type { EventPollingApi } from "../../engine/events/event-take.ts";
 import type { AnyEventInput, EventsApi } from "../../engine/events/events-api.ts";
 import type { OtherShards } from "../../engine/parts/other-shards.ts";
 import type { KeyspaceEvents } from "../../engine/keys/keyspace-events.ts";
@@ -20,7 +20,7 @@ import type { Limits } from "../../engine/limits/limits.ts";
 import type { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import type { SeriesStreams } from "../../engine/series/standing/series-streams.ts";
 import type { ScriptCall, Scripts } from "../../engine/scripts/scripts.ts";
-import type { Session, Transactions } from "../../engine/sessions/session.ts";
+import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Shards } from "../../sharding/shards.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -180,7 +180,7 @@ export interface CommandRouter {
   deferMessage?(bytes: number, send: () => void): boolean;
   /** Throws if the command cannot be queued in MULTI. */
   checkQueued?(command: SentCommand): void;
-  readonly transactions?: Transactions;
+  readonly transactions?: TransactionControl;
   readonly watchedCount?: number;
   unwatch?(): void;
   reset?(): void;
@@ -237,7 +237,7 @@ export interface RespEngine extends ItemLimit {
   readonly keyspaceEvents: KeyspaceEvents;
   readonly encoded: EncodedEventsApi;
   /** Returns the events API of a namespace. */
-  eventsOf(namespace: string): EventsApi & EncodedEventsApi & EventTakes;
+  eventsOf(namespace: string): EventsApi & EncodedEventsApi & EventPollingApi;
   openSession(): Session;
   /** Returns the reason if writes are currently rejected, or are allowed only to free space. */
   notWritable(): string | undefined;

@@ -1,10 +1,13 @@
 /** Maps event and document commands to the engine operations whose permissions they need. */
 import type { AccessRequest } from "../../engine/auth/access-request.ts";
 import { documentOperations } from "../../engine/operations/document-operations.ts";
-import { answers, eventOperations as events } from "../../engine/operations/event-operations.ts";
-import type { Place } from "../../engine/operations/operation.ts";
+import {
+  deliveryOperations,
+  eventOperations as events,
+} from "../../engine/operations/event-operations.ts";
+import type { OperationScope } from "../../engine/operations/operation.ts";
 
-type Needs = (args: readonly Buffer[], place: Place) => readonly AccessRequest[];
+type Needs = (args: readonly Buffer[], place: OperationScope) => readonly AccessRequest[];
 
 const selector = ([topic]: readonly Buffer[]) => ({ topic: String(topic) });
 
@@ -22,10 +25,11 @@ const onEvents: Readonly<Record<string, Needs>> = {
   "event.state": ([topic], place) => events.eventState.needs([String(topic)], place),
   "event.result": ([topic], place) => events.result.needs([String(topic)], place),
   "event.progress": ([id], place) => events.reportProgress.needs([String(id)], place),
-  "event.ack": (ids, place) => ids.flatMap((id) => answers.ack.needs([String(id)], place)),
-  "event.nack": ([id], place) => answers.nack.needs([String(id)], place),
-  "event.postpone": ([id], place) => answers.postpone.needs([String(id)], place),
-  "event.extend": ([id], place) => answers.extend.needs([String(id)], place),
+  "event.ack": (ids, place) =>
+    ids.flatMap((id) => deliveryOperations.ack.needs([String(id)], place)),
+  "event.nack": ([id], place) => deliveryOperations.nack.needs([String(id)], place),
+  "event.postpone": ([id], place) => deliveryOperations.postpone.needs([String(id)], place),
+  "event.extend": ([id], place) => deliveryOperations.extend.needs([String(id)], place),
 };
 
 const { updateMany, deleteMany, findOneAndUpdate } = documentOperations;

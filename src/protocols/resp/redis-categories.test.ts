@@ -1,14 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { absentCategories, absentCommands } from "../../engine/auth/absent-commands.ts";
+import {
+  unimplementedCategories,
+  unimplementedCommands,
+} from "../../engine/auth/absent-commands.ts";
 import { ruleCategoriesOf, withSecondWords } from "./categories.ts";
 import { commandTable } from "./commands.ts";
-import { categoriesByName, redisCategories } from "../../engine/operations/redis-categories.ts";
+import {
+  redisCategoriesByCommand,
+  redisCategories,
+} from "../../engine/operations/redis-categories.ts";
 
-test("categoriesByName uses only valid categories, and marks each command fast or slow", () => {
+test("redisCategoriesByCommand uses only valid categories, and marks each command fast or slow", () => {
   const ofKill = ["admin", "connection", "dangerous", "slow"];
-  assert.deepEqual(categoriesByName.get("client|kill"), ofKill);
-  for (const [name, categories] of categoriesByName) {
+  assert.deepEqual(redisCategoriesByCommand.get("client|kill"), ofKill);
+  for (const [name, categories] of redisCategoriesByCommand) {
     for (const category of categories) assert.ok(redisCategories.includes(category), name);
     assert.notEqual(categories.includes("fast"), categories.includes("slow"), name);
   }
@@ -17,12 +23,12 @@ test("categoriesByName uses only valid categories, and marks each command fast o
 test("the commands and categories listed as absent are not implemented", () => {
   const all = withSecondWords(commandTable);
   assert.deepEqual(
-    all.filter(({ name }) => absentCommands.has(name.toLowerCase())),
+    all.filter(({ name }) => unimplementedCommands.has(name.toLowerCase())),
     [],
   );
   const used = new Set(all.flatMap(ruleCategoriesOf));
   assert.deepEqual(
-    [...absentCategories],
+    [...unimplementedCategories],
     redisCategories.filter((name) => !used.has(name)),
   );
 });

@@ -2,13 +2,13 @@
 import type {
   PubSub,
   PubSubMessage,
-  Subscriber,
+  PubSubSubscriber,
   SubscriptionKind,
 } from "../../engine/keys/pubsub.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import type { RespVersion } from "./reply-writer.ts";
 
-export class Subscriptions implements Subscriber {
+export class Subscriptions implements PubSubSubscriber {
   readonly #pubsub: PubSub;
   readonly #deliver: (message: PubSubMessage) => void;
   #total = 0;

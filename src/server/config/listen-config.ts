@@ -1,6 +1,6 @@
 /** Turns the `listen` option of open() into the configuration of a server. */
 import { invalid, invalidArgument } from "../../base/invalid-argument.ts";
-import { someText } from "../../engine/common/shape.ts";
+import { nonEmptyText } from "../../engine/common/shape.ts";
 import type { ListenOptions } from "../../engine/open/listen-options.ts";
 import { isLoopback, listenerNames, parseListenAddress } from "./listen-address.ts";
 import { readSettings } from "./read-settings.ts";
@@ -13,8 +13,8 @@ export const libraryListeners = ["http", "grpc", "resp", "mongo"] as const;
  * Builds the configuration from the defaults of `serve`. The application's environment is ignored.
  */
 export function listenConfig(listen: ListenOptions): ServerConfig {
-  if (listen.password !== undefined && !someText.accepts(listen.password)) {
-    throw invalid("open() options.listen.password", undefined, someText.expected);
+  if (listen.password !== undefined && !nonEmptyText.accepts(listen.password)) {
+    throw invalid("open() options.listen.password", undefined, nonEmptyText.expected);
   }
   const flags: Record<string, unknown> = {
     requirepass: listen.password,

@@ -5,7 +5,7 @@
  */
 import { Counter, Gauge } from "prom-client";
 import type { Registry } from "prom-client";
-import type { LimitFigures } from "../../engine/limits/limits.ts";
+import type { LimitStatistics } from "../../engine/limits/limits.ts";
 
 export class LimitMetrics {
   readonly #subjects: Gauge;
@@ -31,7 +31,7 @@ export class LimitMetrics {
     });
   }
 
-  set(figures: readonly LimitFigures[]): void {
+  set(figures: readonly LimitStatistics[]): void {
     this.#refused.reset();
     for (const { kind, limit, subjects, usedRatioMax, refused } of figures) {
       this.#subjects.set({ kind, limit }, subjects);

@@ -7,7 +7,7 @@
  */
 import { collectDefaultMetrics, Counter, Gauge, Histogram, Registry } from "prom-client";
 import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
-import type { LimitFigures } from "../../engine/limits/limits.ts";
+import type { LimitStatistics } from "../../engine/limits/limits.ts";
 import { engineCounters, engineTimings } from "../../engine/common/metrics.ts";
 import type {
   EngineCounter,
@@ -145,7 +145,7 @@ export class ServerMetrics implements EngineMetrics {
   readonly #limitMetrics: LimitMetrics;
   readonly #shardMetrics = new ShardMetrics(this.#registry);
   #shards = async (): Promise<readonly ShardReport[]> => [];
-  #limits: () => readonly LimitFigures[] = () => [];
+  #limits: () => readonly LimitStatistics[] = () => [];
   #mongoClients: () => number = () => 0;
   readonly #grpcCalls: Counter<"method" | "code">;
   readonly #grpcDurations: Histogram<"method">;
@@ -278,7 +278,7 @@ export class ServerMetrics implements EngineMetrics {
   }
 
   /** Sets the source of the metrics of limits. */
-  observeLimits(observe: () => readonly LimitFigures[]): void {
+  observeLimits(observe: () => readonly LimitStatistics[]): void {
     this.#limits = observe;
   }
 

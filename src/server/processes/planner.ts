@@ -17,7 +17,7 @@ import {
   withReplicas,
 } from "../../sharding/placement/plan.ts";
 import type { ShardPlan } from "../../sharding/placement/plan.ts";
-import { planKey, storedShards } from "../../engine/layout/rows.ts";
+import { planKey, storedShardCount } from "../../engine/layout/rows.ts";
 import { withKeptShards } from "../../sharding/shard-control.ts";
 import type { Shards } from "../../sharding/shards.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
@@ -160,7 +160,7 @@ export class Planner {
       seriesModels,
     } = engine;
     const assignment = this.#parts.isNode ? (announced ?? readShardPlan(tip)) : {};
-    const stored = storedShards(tip);
+    const stored = storedShardCount(tip);
     const count = countAllKeys(tip) + seriesModels.catalog.databases.length;
     const planned: Planned = {
       kind: "planned",

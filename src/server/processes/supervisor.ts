@@ -11,12 +11,12 @@
 import { toCronosError } from "../../base/errors.ts";
 import { HANDOVER_GRACE_MS } from "../../cluster/deadlines.ts";
 import { shardNumbers, META_SHARD } from "../../cluster/slot-map.ts";
-import { furtherShards } from "../../engine/layout/directories.ts";
+import { listNonMetaShards } from "../../engine/layout/directories.ts";
 import {
-  checkMetaThere,
-  checkShardsThere,
+  checkMetaShardExists,
+  checkShardsExist,
   refuseHalfDetached,
-  removeDrained,
+  removeDrainedShards,
   removeReplicas,
 } from "../../engine/open/own-directories.ts";
 import { backoffMs } from "../../ports/backoff.ts";
@@ -87,7 +87,7 @@ export class Supervisor {
       const { held, stored, isEmpty } = await meta.says("planned");
       const isNode = this.#config.cluster !== undefined;
       // A cluster node copies missing shards from other nodes instead.
-      if (!isNode) await checkShardsThere(new RealDisk(), this.#config.dataDir, stored);
+      if (!isNode) await checkShardsExist(new RealDisk(), this.#config.dataDir, stored);
       this.#forkMissing([...held, ...found]);
       const children = [...this.#children.values()];
       const failed = Promise.race(children.map(({ ended }) => ended));
@@ -293,7 +293,7 @@ export class Supervisor {
       this.#restarts.get(shard)?.cancel();
     }
     await stopInOrder(drained.map(([, child]) => child));
-    await removeDrained(
+    await removeDrainedShards(
       new RealDisk(),
       dataDir,
       drained.map(([shard]) => shard),
@@ -307,11 +307,11 @@ export class Supervisor {
   async #findShards(): Promise<number[]> {
     const { dataDir, cluster } = this.#config;
     const disk = new RealDisk();
-    const found = await furtherShards(disk, dataDir);
+    const found = await listNonMetaShards(disk, dataDir);
     if (found.length === 0) return [];
     await refuseHalfDetached(disk, dataDir);
     if (cluster !== undefined) return found;
-    await checkMetaThere(disk, dataDir);
+    await checkMetaShardExists(disk, dataDir);
     return shardNumbers(Math.max(...found) + 1);
   }
 }

@@ -25,7 +25,7 @@ import {
 import type { SpanProcessor } from "@opentelemetry/sdk-trace";
 import { toCronosError } from "../../base/errors.ts";
 import { productVersion } from "../../base/product-version.ts";
-import type { RareWarnings } from "../../engine/common/rare-warnings.ts";
+import type { ThrottledWarnings } from "../../engine/common/rare-warnings.ts";
 import type { OtlpProtocol, TracingSettings } from "../config/tracing-settings.ts";
 
 const exporters = {
@@ -36,7 +36,7 @@ const exporters = {
 
 export function startSdk(
   { otlp, hasConsole, ratio, isParentBased, batches }: TracingSettings,
-  { nodeId, warnings }: { readonly nodeId: string; readonly warnings: RareWarnings },
+  { nodeId, warnings }: { readonly nodeId: string; readonly warnings: ThrottledWarnings },
 ): Pick<TracerProvider, "shutdown"> {
   tellFaults(warnings);
   const spanProcessors: SpanProcessor[] = [];
@@ -68,7 +68,7 @@ export function startSdk(
   return provider;
 }
 
-function tellFaults(warnings: RareWarnings): void {
+function tellFaults(warnings: ThrottledWarnings): void {
   const tell = (message: string): void => warnings.tell("sdk", `Tracing: ${message}`);
   const logger = { error: tell, warn: tell, info: tell, debug: tell, verbose: tell };
   diag.setLogger(logger, DiagLogLevel.WARN);

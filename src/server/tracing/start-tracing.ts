@@ -1,6 +1,6 @@
 /** Turns tracing on if the environment asks for it. Only then is the SDK loaded. */
 import { toCronosError } from "../../base/errors.ts";
-import { RareWarnings } from "../../engine/common/rare-warnings.ts";
+import { ThrottledWarnings } from "../../engine/common/rare-warnings.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import { tracingSettings } from "../config/tracing-settings.ts";
@@ -25,7 +25,7 @@ export async function startTracing(
   // A preloaded OpenTelemetry agent has already installed a provider, which receives the spans.
   if (isTracing()) return undefined;
   const warn = (message: string): void => log.warn({}, message);
-  const warnings = new RareWarnings({ clock, warn });
+  const warnings = new ThrottledWarnings({ clock, warn });
   try {
     const settings = tracingSettings(process.env);
     if (settings === undefined) return undefined;

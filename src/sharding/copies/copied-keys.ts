@@ -17,9 +17,9 @@ import type {
   KeyOperationResult,
 } from "../transactions/key-operations.ts";
 import type { ShardParts } from "../links/own-shard.ts";
-import type { Placement } from "../../engine/layout/placement.ts";
+import type { ShardPlacement } from "../../engine/layout/placement.ts";
 import { TrialRunner } from "../transactions/prepared-writes.ts";
-import { mapKey, noBytes, placementIn } from "../../engine/layout/rows.ts";
+import { slotMapKey, noBytes, decodePlacement } from "../../engine/layout/rows.ts";
 import type { KeyCalls } from "../keys/several-keys.ts";
 
 const trials = new TrialRunner();
@@ -36,7 +36,7 @@ interface Calls {
 export class ReplicaKeys implements KeyCalls {
   readonly #parts: ShardParts & { readonly links: Links };
   readonly #service: LinkService<Calls>;
-  #known = { row: noBytes as Uint8Array, map: placementIn(undefined) };
+  #known = { row: noBytes as Uint8Array, map: decodePlacement(undefined) };
 
   constructor(parts: ShardParts & { readonly links: Links }) {
     this.#parts = parts;
@@ -52,10 +52,10 @@ export class ReplicaKeys implements KeyCalls {
   }
 
   /** The slot map that is stored in this process's replica. */
-  get map(): Placement {
-    const row = this.#parts.shard.durable.get(mapKey);
+  get map(): ShardPlacement {
+    const row = this.#parts.shard.durable.get(slotMapKey);
     if (row !== undefined && Buffer.compare(row, this.#known.row) !== 0) {
-      this.#known = { row: Buffer.from(row), map: placementIn(row) };
+      this.#known = { row: Buffer.from(row), map: decodePlacement(row) };
     }
     return this.#known.map;
   }

@@ -22,7 +22,7 @@ import { AllKeys } from "../keys/all-keys.ts";
 import { routedKeys } from "../keys/routed-keys.ts";
 import type { WithCoordinator } from "../keys/routed-keys.ts";
 import { routedZMap } from "../keys/routed-zmap.ts";
-import { hasReached } from "../../engine/layout/rows.ts";
+import { hasReachedMapVersion } from "../../engine/layout/rows.ts";
 import type { OtherShards } from "../../engine/parts/other-shards.ts";
 import { ReplicaKeys } from "./copied-keys.ts";
 
@@ -67,7 +67,8 @@ export class NodeReplicas {
     this.#service = links.offer<Calls>("copy", {
       show: (_from, version, shares) => {
         engine.refresh();
-        const hasData = hasReached(series.shard.durable, version) && this.#topics.has(shares);
+        const hasData =
+          hasReachedMapVersion(series.shard.durable, version) && this.#topics.has(shares);
         return hasData && this.keys.map.version === version;
       },
     });

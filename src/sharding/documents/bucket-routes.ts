@@ -9,9 +9,9 @@ import { allApplied } from "../../base/outcome.ts";
 import { lostResponseError } from "../../cluster/link.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
-import { connectionClosed } from "../../engine/sessions/call-context.ts";
+import { connectionClosedError } from "../../engine/sessions/call-context.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import {
@@ -186,7 +186,8 @@ export class BucketRoutes {
    * been applied.
    */
   async together<T>({ context }: BucketTarget, writes: () => Promise<T>[]): Promise<T[]> {
-    if (context.transaction !== undefined) return this.orEnd(context, () => allEnded(writes()));
+    if (context.transaction !== undefined)
+      return this.orEnd(context, () => allSettledOrThrow(writes()));
     return allApplied(writes()).catch((error: unknown) => {
       throw isCronosError(error, "UNAVAILABLE") ? lostResponseError() : error;
     });
@@ -242,7 +243,7 @@ export class BucketRoutes {
     const { clock } = this.host;
     for (const since = clock.monotonic(); ;) {
       await sleep(clock, RETRY_MS);
-      if (context.isAbandoned) throw connectionClosed();
+      if (context.isAbandoned) throw connectionClosedError();
       try {
         return await attempt();
       } catch (error) {

@@ -13,7 +13,7 @@ import { partlyApplied } from "../../base/outcome.ts";
 import { findElement } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { lostResponseError } from "../../cluster/link.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import type {
   FailedStatement,
   InsertRequest,
@@ -141,7 +141,7 @@ class DividedInsert {
     }
     // A client's transaction continues after a duplicate key error, so a trial run finds duplicates
     // before anything is written.
-    if (isAtomic) await allEnded(this.#send(target, groups, "trial"));
+    if (isAtomic) await allSettledOrThrow(this.#send(target, groups, "trial"));
     return mergeResults(await this.#routes.together(target, () => this.#send(target, groups)));
   }
 
@@ -160,7 +160,7 @@ class DividedInsert {
     }
     const outcomes: Outcome[] = [];
     for (const groups of rounds) {
-      outcomes.push(...(await allEnded(this.#send(this.#target, groups))));
+      outcomes.push(...(await allSettledOrThrow(this.#send(this.#target, groups))));
     }
     return outcomes;
   }
@@ -175,7 +175,9 @@ class DividedInsert {
       const groups = this.#groups(start, end);
       try {
         const isOne = groups.size === 1;
-        const step = isOne ? allEnded(this.#send(this.#target, groups)) : this.#transact(groups);
+        const step = isOne
+          ? allSettledOrThrow(this.#send(this.#target, groups))
+          : this.#transact(groups);
         outcomes.push(...(await step));
         if (outcomes.at(-1)?.[1].failed.length) return mergeResults(outcomes);
         start = end;
@@ -216,7 +218,7 @@ class DividedInsert {
 
   #transact(groups: Groups): Promise<Outcome[]> {
     return transactWithRetries(this.#routes.host, this.#target.context, async (context) => {
-      const outcomes = await allEnded(this.#send({ ...this.#target, context }, groups));
+      const outcomes = await allSettledOrThrow(this.#send({ ...this.#target, context }, groups));
       const [failed] = mergeResults(outcomes).failed;
       if (failed !== undefined) throw new InsertStopped(failed);
       return outcomes;

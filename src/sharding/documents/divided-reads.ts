@@ -6,7 +6,7 @@ import { must } from "../../base/assert.ts";
 import { documentOf } from "../../bson/types.ts";
 import type { BsonArray } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import type { DistinctRequest, ScanRequest } from "../../engine/documents/document-calls.ts";
 import { StepCursor } from "../../engine/documents/document-cursor.ts";
 import type {
@@ -147,7 +147,9 @@ export class DividedReads {
     const split = "pipeline" in request ? splitPipeline(request.pipeline, environment) : undefined;
     const numbers = this.shardsOf(target, { ...request, ...(split && { node: split.filter }) });
     const call = { name: "explain", request } as const;
-    const all = await allEnded(numbers.map((shard) => this.#routes.send(target, shard, call)));
+    const all = await allSettledOrThrow(
+      numbers.map((shard) => this.#routes.send(target, shard, call)),
+    );
     const shards = all.map(({ winningPlan, rejectedPlans }, at) => {
       return documentOf({ shardName: String(numbers[at]), winningPlan, rejectedPlans });
     });

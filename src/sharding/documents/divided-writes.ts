@@ -6,7 +6,7 @@ import { readField } from "../../bson/read.ts";
 import { documentOf } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { idOf } from "../../engine/documents/buckets.ts";
 import { firstDocument } from "../../engine/documents/document-cursor.ts";
 import type {
@@ -144,7 +144,9 @@ export class DividedWrites {
   ) {
     if (call.request.once?.mayBeDone !== true) return undefined;
     const ask = (shard: number) => this.#routes.send(target, shard, { ...call, mode: "receipt" });
-    return shards[(await allEnded(shards.map(ask))).findIndex(({ isRepeated }) => isRepeated)];
+    return shards[
+      (await allSettledOrThrow(shards.map(ask))).findIndex(({ isRepeated }) => isRepeated)
+    ];
   }
 
   /**

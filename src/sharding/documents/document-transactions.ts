@@ -6,7 +6,7 @@ import { isCronosError } from "../../base/errors.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
-import type { Session, Transactions } from "../../engine/sessions/session.ts";
+import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { abortToNotRun, reasonProcessDown, abortedError } from "../links/own-shard.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
@@ -26,7 +26,7 @@ const awaitingRetry = new WeakMap<Session, { coordinator: Coordinator; timer: Ti
  * Returns the begin, commit and rollback calls for one cross-shard transaction of a session on the
  * meta shard.
  */
-export function coordinatedTransaction(host: DocumentsHost, session: Session): Transactions {
+export function coordinatedTransaction(host: DocumentsHost, session: Session): TransactionControl {
   const kept = awaitingRetry.get(session);
   kept?.timer.cancel();
   awaitingRetry.delete(session);

@@ -11,7 +11,7 @@ import { orderedKey } from "../../bson/ordered-key.ts";
 import { documentOf } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { lostResponseError } from "../../cluster/link.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { idOf } from "../../engine/documents/buckets.ts";
 import type { DocumentCursor, FindRequest } from "../../engine/documents/documents-api.ts";
 import { withIds } from "../../engine/documents/update-documents.ts";
@@ -76,7 +76,9 @@ export class IdListWrite<Name extends "update" | "delete"> {
     const request = { ...query, bucket, projection: onlyId, maxTimeMs: this.#timeLeft() };
     const read = { shards: this.#write.shards, call: { name: "find", request } } as const;
     const cursors = await readPartsConsistently(this.#routes, this.#target, read);
-    return allEnded(cursors.map((cursor) => idListsOf(cursor).finally(() => cursor.close())));
+    return allSettledOrThrow(
+      cursors.map((cursor) => idListsOf(cursor).finally(() => cursor.close())),
+    );
   }
 
   async #writeAll(lists: readonly IdList[][], round: number): Promise<void> {

@@ -9,7 +9,7 @@ import { assert, must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { decodeBucket, withShapeOf } from "../../models/documents/bucket.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { dropUnused, takeId } from "../../models/documents/catalog.ts";
@@ -108,7 +108,9 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
       replace(this.#host, tx, withMove(bucket, move));
     });
     await this.#reached(this.#shards);
-    await allEnded(this.#pairs.map(([from, to]) => copies.call(to, "begin", this.#name, from)));
+    await allSettledOrThrow(
+      this.#pairs.map(([from, to]) => copies.call(to, "begin", this.#name, from)),
+    );
   }
 
   async copy(): Promise<boolean> {
@@ -136,7 +138,7 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
     await this.#reached(this.#shards);
     while (!(await this.#pull(true)).every(({ isLast }) => isLast));
     const rows = this.#layout.shards.map((to) => this.#host.copies.call(to, "finish", this.#name));
-    return (await allEnded(rows)).map((row) => decodeBucket(row, 0, ""));
+    return (await allSettledOrThrow(rows)).map((row) => decodeBucket(row, 0, ""));
   }
 
   async switchTo(copies: readonly Bucket[]): Promise<void> {
@@ -162,12 +164,16 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
 
   #pull(isFinal: boolean): Promise<CopyProgress[]> {
     const { copies } = this.#host;
-    return allEnded(this.#pairs.map(([from, to]) => copies.call(to, "pull", from, isFinal)));
+    return allSettledOrThrow(
+      this.#pairs.map(([from, to]) => copies.call(to, "pull", from, isFinal)),
+    );
   }
 
   #reached(shards: readonly number[]): Promise<unknown[]> {
     const { copies } = this.#host;
-    return allEnded(shards.map((shard) => copies.call(shard, "reach", this.#name, this.#phase)));
+    return allSettledOrThrow(
+      shards.map((shard) => copies.call(shard, "reach", this.#name, this.#phase)),
+    );
   }
 
   async #enter(phase: MovePhase): Promise<void> {

@@ -1,6 +1,6 @@
 /** Implements the document calls by routing each to the shards that have its bucket. */
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { compileAggregate } from "../../engine/documents/aggregate-documents.ts";
 import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
@@ -75,7 +75,9 @@ export function routedDocumentCalls(
       const checked = routes.retrying(context, request.bucket, () => {
         const target = request.isUnique === true ? routes.find(context, request.bucket) : undefined;
         if (target === undefined || isOnlyOn(target.bucket, META_SHARD)) return undefined;
-        return allEnded(reads.scatter(target, "changeIndex", { ...request, isDryRun: true }));
+        return allSettledOrThrow(
+          reads.scatter(target, "changeIndex", { ...request, isDryRun: true }),
+        );
       });
       return afterwards(checked, () => routes.host.calls.changeIndex(context, request));
     },

@@ -1,7 +1,7 @@
 /** Finds and reports duplicate _ids in a database whose shards are all open in this process. */
 import { CronosError } from "../../base/errors.ts";
 import { getOrCreate, pushTo } from "../../base/maps.ts";
-import { preparedKind, rowsOf } from "../../engine/layout/rows.ts";
+import { preparedKind, rowsWithPrefix } from "../../engine/layout/rows.ts";
 import { findDuplicateIds } from "../../models/documents/duplicate-ids.ts";
 import type { DuplicateId } from "../../models/documents/duplicate-ids.ts";
 import { documentsHead } from "../../models/documents/rows.ts";
@@ -21,7 +21,7 @@ export function findSettledDuplicates(viewOf: (shard: number) => ReadView): Dupl
   const prepared = new Map<number, KeyRangeSet[]>();
   const preparedOn = (shard: number): KeyRangeSet[] => {
     return getOrCreate(prepared, shard, () => {
-      const rows = rowsOf(viewOf(shard), preparedKind);
+      const rows = rowsWithPrefix(viewOf(shard), preparedKind);
       return Array.from(rows, ([, row]) => new KeyRangeSet(readPreparedHeader(row).held?.writes));
     });
   };

@@ -2,7 +2,7 @@
  * Adapts cursors on shards to be the inputs of a synchronous pipeline. The pipeline pauses while a
  * batch is being fetched.
  */
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { AwaitedInputs } from "../../engine/documents/step-reader.ts";
 import type { Steps, Working } from "../../mql/steps.ts";
@@ -27,7 +27,7 @@ export class ShardInputs implements AwaitedInputs {
       else this.#cursors.add(cursor);
       return this.#read(cursor);
     });
-    return allEnded(opening).catch((error: unknown) => {
+    return allSettledOrThrow(opening).catch((error: unknown) => {
       this.close();
       throw error;
     });

@@ -1,7 +1,7 @@
 /** Runs a read on several parts of a bucket, so that it sees each document exactly once. */
 import { must } from "../../base/assert.ts";
 import { outcomeOf } from "../../base/outcome.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { Interruptions } from "../../engine/sessions/interruptions.ts";
 import { hasScatteredIds } from "../../models/documents/placement.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
@@ -70,7 +70,7 @@ export async function readPartsIndependently<Name extends DocumentCallName>(
 ): Promise<DocumentResultOf<Name>[]> {
   const reads = shards.map((shard) => routes.send(target, shard, call));
   try {
-    return await allEnded(reads);
+    return await allSettledOrThrow(reads);
   } catch (error) {
     for (const read of await Promise.allSettled<unknown>(reads)) {
       if (read.status === "fulfilled" && read.value instanceof RemoteCursor) read.value.close();
@@ -92,5 +92,5 @@ async function takeSnapshots(
     return routes.send(target, shard, { name: "stats", mode: "snapshot", request, snapshot });
   };
   await take(highest);
-  await allEnded(shards.filter((shard) => shard !== highest).map(take));
+  await allSettledOrThrow(shards.filter((shard) => shard !== highest).map(take));
 }

@@ -16,7 +16,7 @@ import type {
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { atOnce } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
-import type { Session, Transactions } from "../../engine/sessions/session.ts";
+import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { containsScope, scopeOf } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
@@ -165,7 +165,7 @@ export class ShardedDocuments implements DocumentRouter {
     return this.#host.batches.run(context, work);
   }
 
-  transactionsOf(session: Session): Transactions {
+  transactionsOf(session: Session): TransactionControl {
     return this.hasAway ? coordinatedTransaction(this.#host, session) : session;
   }
 

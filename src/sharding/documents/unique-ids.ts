@@ -18,7 +18,7 @@ import { outcomeOf } from "../../base/outcome.ts";
 import { findElement } from "../../bson/read.ts";
 import { shardDownError } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { Locked } from "../../engine/documents/document-locks.ts";
 import type { MaybePromise, NewIds } from "../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
@@ -162,7 +162,7 @@ class IdCheck implements NewIds {
     const { bucket, address } = this.#call;
     const others = placementOf(bucket).shards.filter((shard) => shard !== links.own);
     this.reservation.ask(rows);
-    const answers = await allEnded(
+    const answers = await allSettledOrThrow(
       others.map((shard) => {
         if (address === undefined) return this.#find(shard, rows);
         return this.#findInTransaction(shard, { address, bucketId: bucket.id, rows });

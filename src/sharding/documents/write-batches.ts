@@ -8,7 +8,7 @@ import { getOrCreate } from "../../base/maps.ts";
 import { lostResponseError } from "../../cluster/link.ts";
 import { createPerShard } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import type { BatchWork } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
@@ -70,7 +70,7 @@ export class WriteBatches {
     return result.finally(() => {
       this.#open.delete(context.sessionKey);
       const ends = [...batch.links.keys()].map((shard) => this.#sync(batch, shard, true));
-      const ended = allEnded([...ends, Promise.resolve(batch.synced)]);
+      const ended = allSettledOrThrow([...ends, Promise.resolve(batch.synced)]);
       return isAcknowledged ? ended : this.#endLater(context, ended);
     });
   }

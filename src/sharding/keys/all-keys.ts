@@ -1,7 +1,7 @@
 /** Lists and deletes keys across all shards, for the monitor and its bulk tasks. */
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { AllKeysApi, KeysPlace } from "../../engine/keys/all-keys-api.ts";
+import type { AllKeysApi, KeyPrefixScope } from "../../engine/keys/all-keys-api.ts";
 import type { KeySlice, ListedKey, Taking } from "../../models/keys/key-levels.ts";
 import { shortened } from "../../models/keys/rows.ts";
 import type { WithCoordinator } from "./routed-keys.ts";
@@ -17,7 +17,7 @@ export class AllKeys implements AllKeysApi {
   }
 
   async slice(
-    { namespace: name, prefix }: KeysPlace,
+    { namespace: name, prefix }: KeyPrefixScope,
     { from, take }: { readonly from: Key; readonly take: (key: ListedKey) => Taking },
   ): Promise<KeySlice> {
     const request = { prefix, from, limit: SLICE_KEYS };
@@ -34,7 +34,7 @@ export class AllKeys implements AllKeysApi {
   }
 
   neighbour(
-    { namespace, prefix }: KeysPlace,
+    { namespace, prefix }: KeyPrefixScope,
     { reverse, isWanted }: { readonly reverse: boolean; readonly isWanted: (key: Key) => boolean },
   ): Promise<Key | undefined> {
     return this.#run(async (coordinator) => {

@@ -14,8 +14,8 @@ import type { Bytes } from "../../engine/keys/zmap-api.ts";
 import { keyOf } from "../../engine/keys/zmap-scope.ts";
 import { keyOperations } from "../../engine/operations/key-operations.ts";
 import type { KeyOperation } from "../../engine/operations/key-operations.ts";
-import { implement } from "../../engine/operations/operation.ts";
-import type { Run } from "../../engine/operations/operation.ts";
+import { implementOperations } from "../../engine/operations/operation.ts";
+import type { OperationRunner } from "../../engine/operations/operation.ts";
 import type { KeyListSlice } from "../transactions/key-operations.ts";
 import { countAcrossShards, sliceAcrossShards, withKeysLocked } from "./several-keys.ts";
 import type { KeyCalls } from "./several-keys.ts";
@@ -33,23 +33,30 @@ export function routedKeys(run: WithCoordinator, namespace: string, waits?: KeyW
   return keysOf({ run, namespace, waits });
 }
 
-const keysOf = implement<KeysApi, Target, KeyOperation>(keyOperations, (name, operation) => {
-  if (name === "scan") {
-    return ({ run, namespace }, [options = {}]) => scan(run, namespace, options as KeyScanOptions);
-  }
-  if (name === "delete" || name === "exists") return countKeys(name);
-  assert(operation.reach === "key", "An operation on several keys needs code that merges results");
-  return withWaiting(name, ({ run, namespace }: Target, args) => {
-    return run(async (coordinator) => {
-      const key = keyOf(args[0] as Bytes);
-      const isWrite = operation.writes(args);
-      const use = { shard: coordinator.ownerOf(key), namespace, keys: [key], isWrite };
-      return coordinator.operate(use, "call", name, args);
+const keysOf = implementOperations<KeysApi, Target, KeyOperation>(
+  keyOperations,
+  (name, operation) => {
+    if (name === "scan") {
+      return ({ run, namespace }, [options = {}]) =>
+        scan(run, namespace, options as KeyScanOptions);
+    }
+    if (name === "delete" || name === "exists") return countKeys(name);
+    assert(
+      operation.reach === "key",
+      "An operation on several keys needs code that merges results",
+    );
+    return withWaiting(name, ({ run, namespace }: Target, args) => {
+      return run(async (coordinator) => {
+        const key = keyOf(args[0] as Bytes);
+        const isWrite = operation.writes(args);
+        const use = { shard: coordinator.ownerOf(key), namespace, keys: [key], isWrite };
+        return coordinator.operate(use, "call", name, args);
+      });
     });
-  });
-});
+  },
+);
 
-function countKeys(name: "delete" | "exists"): Run<Target> {
+function countKeys(name: "delete" | "exists"): OperationRunner<Target> {
   const isWrite = name === "delete";
   return ({ run, namespace }, args) => {
     return run((coordinator) => {

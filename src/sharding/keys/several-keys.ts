@@ -2,7 +2,7 @@
 import type { Key } from "../../base/key.ts";
 import { getOrCreate, pushTo } from "../../base/maps.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { Keyspace, shortened } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
 import { databaseId } from "../../models/namespaces/databases.ts";
@@ -14,7 +14,7 @@ import type { KeyListSlice, KeySliceRequest } from "../transactions/key-operatio
 import { lockStripesOf } from "../transactions/lock-names.ts";
 import type { MapEntryKeys } from "../transactions/lock-names.ts";
 import { unknownToAborted, abortToNotRun } from "../links/own-shard.ts";
-import type { Placement } from "../../engine/layout/placement.ts";
+import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The conditions that a transaction which changes events waits for before it is retried. */
 export interface TopicLockRequest {
@@ -28,7 +28,7 @@ export interface TopicLockRequest {
 export class LockPlan {
   isWrite = false;
   readonly #coordinator: Coordinator;
-  readonly #map: Placement;
+  readonly #map: ShardPlacement;
   /** The keys to lock, by shard and namespace id. */
   readonly #keys = new Map<number, Map<number, Key[]>>();
   readonly #whole = new Set<number>();
@@ -185,7 +185,7 @@ export async function runPerShard<Item, Result>(
   const parts = [...groups].map(async ([shard, own]) => {
     return { items: own, result: await part(shard, own) };
   });
-  return allEnded(parts).catch((error: unknown) => {
+  return allSettledOrThrow(parts).catch((error: unknown) => {
     if (isWrite && groups.size > 1) coordinator.fail(unknownToAborted(error));
     throw error;
   });

@@ -15,7 +15,7 @@ import { pushTo } from "../../base/maps.ts";
 import { wasNotRun } from "../../base/outcome.ts";
 import { createPerShard } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
-import type { KeyWait, WaitRequest } from "../../engine/keys/key-waiters.ts";
+import type { KeyWait, KeyWaitRequest } from "../../engine/keys/key-waiters.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { headerType } from "../../models/keys/header.ts";
 import { findHeader } from "../../models/keys/keys.ts";
@@ -43,7 +43,7 @@ export interface WaitingCaller {
   readonly hasTriedHere: boolean;
 }
 
-interface Watcher extends Pick<WaitRequest<unknown>, "keys" | "type" | "noticesRemoval"> {
+interface Watcher extends Pick<KeyWaitRequest<unknown>, "keys" | "type" | "noticesRemoval"> {
   readonly namespace: string;
   readonly isWrite: boolean;
 }
@@ -58,7 +58,7 @@ interface Calls {
 
 interface Wait extends WaitingCaller {
   readonly id: number;
-  readonly request: WaitRequest<unknown>;
+  readonly request: KeyWaitRequest<unknown>;
   readonly resolve: (result: unknown) => void;
   readonly reject: (error: unknown) => void;
   local: KeyWait<unknown> | undefined;
@@ -105,7 +105,7 @@ export class CrossShardWaits {
    * Works like KeyWaiters.wait(), across shards. `request.attempt` may run several times, and only
    * its last run takes effect.
    */
-  wait<T>(request: WaitRequest<T>, caller: WaitingCaller): KeyWait<T> {
+  wait<T>(request: KeyWaitRequest<T>, caller: WaitingCaller): KeyWait<T> {
     let wait!: Wait;
     const ended = new Promise((resolve, reject) => {
       const state = { local: undefined, watched: new Map(), attempts: Promise.resolve() };

@@ -13,7 +13,7 @@ import type { WallTimeMs } from "../../base/ids.ts";
 import { keyAfterPrefix, keyToBytes, keyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { collectionCount, writeCollectionBody } from "../../models/keys/header.ts";
 import {
@@ -197,7 +197,7 @@ export class CrossShardWork {
     const usesOtherData = found.usesMeta || found.topics !== undefined || found.maps.size > 0;
     const knowsWriters = isLast && !usesOtherData && !found.usesAllKeys;
     const left = knowsWriters && byShard.size === 1 ? [coordinator.keepOnly(byShard)] : [];
-    await allEnded([sent, ...left]);
+    await allSettledOrThrow([sent, ...left]);
   }
 
   /** The shards that may have a key. */
@@ -299,7 +299,7 @@ export class CrossShardWork {
     part: (shard: number, item: Item) => Promise<void>,
   ): Promise<void> {
     const parts = Array.from(byShard, ([shard, item]) => part(shard, item));
-    await allEnded(parts).catch((error: unknown) =>
+    await allSettledOrThrow(parts).catch((error: unknown) =>
       this.#coordinator.fail(unknownToAborted(error)),
     );
   }

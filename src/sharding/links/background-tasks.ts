@@ -13,7 +13,7 @@
 import { toCronosError } from "../../base/errors.ts";
 import { outcomeOf } from "../../base/outcome.ts";
 import type { Links } from "../../cluster/links.ts";
-import { RareWarnings } from "../../engine/common/rare-warnings.ts";
+import { ThrottledWarnings } from "../../engine/common/rare-warnings.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 
@@ -28,14 +28,14 @@ export interface BackgroundTasksParts {
 
 export class BackgroundTasks {
   readonly #parts: BackgroundTasksParts;
-  readonly #warnings: RareWarnings;
+  readonly #warnings: ThrottledWarnings;
   /** The last error of each task that is failing. */
   readonly #problems = new Map<symbol, string>();
   readonly #suspended: (() => void)[] = [];
 
   constructor(parts: BackgroundTasksParts) {
     this.#parts = parts;
-    this.#warnings = new RareWarnings(parts);
+    this.#warnings = new ThrottledWarnings(parts);
     parts.links.onUp(() => this.resume());
   }
 

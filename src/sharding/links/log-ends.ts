@@ -19,8 +19,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
 import type { LocalShard } from "./own-shard.ts";
-import { logEndKind, readIdentity } from "../../engine/layout/rows.ts";
-import type { Identity } from "../../engine/layout/rows.ts";
+import { logEndKind, readShardIdentity } from "../../engine/layout/rows.ts";
+import type { ShardIdentity } from "../../engine/layout/rows.ts";
 
 /** How long a shutdown waits for the other processes to confirm the report. */
 const REPORT_MS_MAX = 2_000;
@@ -44,7 +44,7 @@ export interface LocalLogState extends Pick<LogEnd, "since"> {
 
 interface Greeting {
   /** `identity` and `own` are undefined while the shard is being created. */
-  readonly identity: Identity | undefined;
+  readonly identity: ShardIdentity | undefined;
   readonly own: LogEnd | undefined;
   readonly yours: LogEnd | undefined;
   readonly isRefused: boolean;
@@ -151,9 +151,9 @@ export class LogEndGuard implements LinkHandshake {
     this.#warned.add(message);
   }
 
-  get #identity(): Identity | undefined {
+  get #identity(): ShardIdentity | undefined {
     const { links, shard } = this.#own;
-    if (links.own !== META_SHARD) return readIdentity(shard.tip);
+    if (links.own !== META_SHARD) return readShardIdentity(shard.tip);
     return { database: must(databaseId(shard.tip)), shard: META_SHARD };
   }
 
@@ -194,7 +194,7 @@ export function acceptLogEnd(tx: Transaction): void {
 }
 
 function haveIdentityMismatch(
-  ...both: (readonly [place: number, Identity | undefined])[]
+  ...both: (readonly [place: number, ShardIdentity | undefined])[]
 ): boolean {
   const databases = new Set(both.flatMap(([, identity]) => identity?.database ?? []));
   return databases.size > 1 || both.some(([place, own]) => (own?.shard ?? place) !== place);

@@ -32,11 +32,11 @@ import { withoutQuotas } from "./own-shard.ts";
 import type { LocalShard } from "./own-shard.ts";
 import {
   identityKey,
-  mapKey,
-  placementIn,
-  reachedKey,
-  readIdentity,
-  rowsOf,
+  slotMapKey,
+  decodePlacement,
+  reachedVersionKey,
+  readShardIdentity,
+  rowsWithPrefix,
 } from "../../engine/layout/rows.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
@@ -55,8 +55,8 @@ const prefixes: readonly Key[] = [
   loadedScriptsPrefix,
   nextIdKey,
   childKind,
-  mapKey,
-  reachedKey,
+  slotMapKey,
+  reachedVersionKey,
 ];
 const firstBytes = new Set(prefixes.map((prefix) => prefix.charCodeAt(0)));
 
@@ -156,7 +156,7 @@ export class MetaCopy {
     for (const [key, value] of changes) {
       if (value === undefined) this.#rows.delete(key);
       else this.#rows.set(key, value);
-      if (key === mapKey) routes.adopt(placementIn(value));
+      if (key === slotMapKey) routes.adopt(decodePlacement(value));
     }
     const calls = links.others.map(async (other) => {
       const timer = clock.after(COPY_MS_MAX, () => links.drop(other));
@@ -169,8 +169,8 @@ export class MetaCopy {
   #receiveAll(database: string, rows: readonly Change[], given: AccessState | undefined): void {
     const { shard, links } = this.#own;
     const identity = { database, shard: links.own };
-    const known = readIdentity(shard.tip);
-    const { shards } = placementIn(rows.find(([key]) => key === mapKey)?.[1]);
+    const known = readShardIdentity(shard.tip);
+    const { shards } = decodePlacement(rows.find(([key]) => key === slotMapKey)?.[1]);
     const isInMap = shards.includes(links.own);
     const isOther = known !== undefined && JSON.stringify(known) !== JSON.stringify(identity);
     if (isOther || (!isInMap && countAllKeys(shard.tip) > 0)) {
@@ -181,7 +181,7 @@ export class MetaCopy {
     for (const [key, value] of rowsIn(shard.tip)) {
       const wanted = changes.get(key);
       if (wanted === undefined) changes.set(key, undefined);
-      else if (key !== mapKey && Buffer.compare(wanted, value) === 0) changes.delete(key);
+      else if (key !== slotMapKey && Buffer.compare(wanted, value) === 0) changes.delete(key);
     }
     if (known === undefined) changes.set(identityKey, jsonValue(identity));
     this.#parts.users.follow(given);
@@ -213,7 +213,7 @@ export class MetaCopy {
     const of = (prefix: Key): Change[] => changes.filter(([key]) => key.startsWith(prefix));
     if (of(usersPrefix).length > 0) this.#parts.users.reload(shard.tip);
     if (of(limitsPrefix).length > 0) this.#parts.limits.reload();
-    for (const [, value] of of(mapKey)) routes.adopt(placementIn(value));
+    for (const [, value] of of(slotMapKey)) routes.adopt(decodePlacement(value));
     if (isReplaced) namespaces.reload();
     if (of(childKind).some(([, value]) => value === undefined)) this.#purgeSoon();
   }
@@ -247,9 +247,11 @@ export class MetaCopy {
     this.#purgeMapsSoon();
     void this.#own.tasks.retryUntilDone("Purging keys", () => {
       return shard.execute((tx) => {
-        const known = new Set(rowsOf(tx, childKind).map(([, row]) => decodeNamespace(row).id));
+        const known = new Set(
+          rowsWithPrefix(tx, childKind).map(([, row]) => decodeNamespace(row).id),
+        );
         const nextId = nextNamespaceId(tx);
-        for (const [tail] of rowsOf(tx, countPrefix)) {
+        for (const [tail] of rowsWithPrefix(tx, countPrefix)) {
           const space = new Keyspace(readKeyU32(tail, 0));
           const id = baseId(space.namespaceId);
           // Keep ids from `nextId` on: a transaction can write keys of a new namespace before the

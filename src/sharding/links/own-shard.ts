@@ -10,7 +10,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import { RowsLockedError } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { KeysShared } from "../../engine/keys/keys-shared.ts";
+import type { SharedKeyState } from "../../engine/keys/keys-shared.ts";
 import type { NamespacesService } from "../../engine/keys/namespaces-service.ts";
 import type { ZMapWatches } from "../../engine/keys/zmap-watches.ts";
 import type { Session } from "../../engine/sessions/session.ts";
@@ -24,7 +24,7 @@ export interface ShardParts {
   readonly shard: Shard;
   readonly log: Pick<Log, "sync">;
   readonly clock: Clock;
-  readonly keys: KeysShared;
+  readonly keys: SharedKeyState;
   readonly namespaces: NamespacesService;
   readonly zmapWatches: ZMapWatches;
   readonly openSession: () => Session;

@@ -7,7 +7,7 @@ import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { readSlice } from "../../engine/admin/read-all-rows.ts";
 import type { LocalShard } from "./own-shard.ts";
-import { storedShards } from "../../engine/layout/rows.ts";
+import { storedShardCount } from "../../engine/layout/rows.ts";
 
 interface Calls {
   slice(from: Key): Key | undefined;
@@ -30,7 +30,7 @@ export class ShardVerifier {
    */
   async others(goesOn: () => boolean): Promise<boolean> {
     const { links, shard: meta } = this.#own;
-    for (let shard = META_SHARD + 1; shard < storedShards(meta.tip); shard++) {
+    for (let shard = META_SHARD + 1; shard < storedShardCount(meta.tip); shard++) {
       for (let from: Key | undefined = ""; from !== undefined;) {
         if (!goesOn()) return false;
         await links.whenUp(shard);

@@ -3,7 +3,7 @@
  * have tracking clients.
  */
 import type { Links, LinkService } from "../../cluster/links.ts";
-import type { ChangedKey, KeyTracking, OtherTrackers } from "../../engine/keys/key-tracking.ts";
+import type { ChangedKey, KeyTracking, RemoteTrackers } from "../../engine/keys/key-tracking.ts";
 import type { Branches } from "../transactions/branches.ts";
 
 interface Calls {
@@ -16,7 +16,7 @@ interface Calls {
   allChanged(): void;
 }
 
-export class SharedKeyTracking implements OtherTrackers {
+export class SharedKeyTracking implements RemoteTrackers {
   readonly #links: Links;
   readonly #tracking: KeyTracking;
   readonly #branches: Branches;

@@ -8,7 +8,7 @@ import { createPerShard } from "../../cluster/links.ts";
 import type {
   PubSub,
   PubSubMessage,
-  Subscriber,
+  PubSubSubscriber,
   SubscriptionKind,
 } from "../../engine/keys/pubsub.ts";
 
@@ -22,7 +22,7 @@ interface Calls {
 interface ProxySubscribers {
   readonly kind: SubscriptionKind;
   readonly name: string;
-  readonly all: Subscriber[];
+  readonly all: PubSubSubscriber[];
 }
 
 export class SharedChannels {
@@ -60,7 +60,7 @@ export class SharedChannels {
 
   #count(from: number, { kind, name }: Omit<ProxySubscribers, "all">, change: number): void {
     const known = this.#proxies[from];
-    const { all } = known?.get(`${kind} ${name}`) ?? { all: [] as Subscriber[] };
+    const { all } = known?.get(`${kind} ${name}`) ?? { all: [] as PubSubSubscriber[] };
     for (let left = change; left > 0; left--) {
       // Only the first proxy forwards a message. The remote process delivers it to all its
       // subscribers.

@@ -8,13 +8,13 @@ import type { LinkService } from "../../cluster/links.ts";
 import { createPerShard } from "../../cluster/links.ts";
 import type { LimitName } from "../../engine/limits/limit-names.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
-import type { Rate } from "../../engine/limits/rate.ts";
-import type { Subject } from "../../engine/limits/subject.ts";
+import type { RateBucket } from "../../engine/limits/rate.ts";
+import type { LimitSubject } from "../../engine/limits/subject.ts";
 import type { LocalShard } from "./own-shard.ts";
 
 const REPORT_MS = 100;
 
-type Held = Subject["elsewhere"];
+type Held = LimitSubject["elsewhere"];
 type Counts = readonly (readonly [LimitName, number])[];
 
 /** The usage report for one subject. `taken` and `refused` count from the previous report. */
@@ -36,9 +36,9 @@ export class SharedLimits {
    * These three maps hold the usage that was already reported to, or received from, the other
    * processes.
    */
-  readonly #taken = new WeakMap<Rate, number>();
-  readonly #refused = new WeakMap<Subject, Map<LimitName, number>>();
-  #reported = new WeakMap<Subject, Held>();
+  readonly #taken = new WeakMap<RateBucket, number>();
+  readonly #refused = new WeakMap<LimitSubject, Map<LimitName, number>>();
+  #reported = new WeakMap<LimitSubject, Held>();
   /** The last reported usage of the other processes, by process and subject. */
   readonly #held: Map<string, Held>[];
   #isScheduled = false;
@@ -130,6 +130,6 @@ export class SharedLimits {
   }
 }
 
-function nameOf({ kind, name }: Subject): string {
+function nameOf({ kind, name }: LimitSubject): string {
   return `${kind}:${name}`;
 }

@@ -13,7 +13,7 @@ import type { ReadView } from "../../store/base-tree.ts";
 import type { Branch } from "../transactions/branch.ts";
 import { abortedError, withoutQuotas } from "../links/own-shard.ts";
 import type { LocalShard } from "../links/own-shard.ts";
-import { arrivingKind, rowsOf } from "../../engine/layout/rows.ts";
+import { incomingKeyKind, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 interface Arriving {
   readonly name: Key;
@@ -32,7 +32,7 @@ export class IncomingElements {
    */
   constructor(own: LocalShard) {
     this.#own = own;
-    for (const [name] of rowsOf(own.shard.tip, arrivingKind)) this.#removeIfLeft(name);
+    for (const [name] of rowsWithPrefix(own.shard.tip, incomingKeyKind)) this.#removeIfLeft(name);
   }
 
   /**
@@ -43,7 +43,7 @@ export class IncomingElements {
     await shard.room();
     const store = (tx: Transaction): void => {
       if (tx.get(name) !== undefined) throw abortedError("the key has arrived already");
-      tx.put(arrivingKind + name, keyToBytes(prefix));
+      tx.put(incomingKeyKind + name, keyToBytes(prefix));
       for (const [tail, value] of rows) tx.put(prefix + tail, value);
     };
     branch.whileLocked(() => withoutQuotas(shard, () => shard.run(store)));
@@ -54,7 +54,7 @@ export class IncomingElements {
 
   /** Deletes the marker row. Must be called in the transaction that stores the header. */
   end(tx: Transaction, name: Key): void {
-    tx.delete(arrivingKind + name);
+    tx.delete(incomingKeyKind + name);
   }
 
   /**
@@ -65,10 +65,10 @@ export class IncomingElements {
     const { shard, locks } = this.#own;
     const lock = locks.take({ names: [name], isWrite: true });
     const remove = (tx: Transaction): void => {
-      const mark = tx.get(arrivingKind + name);
+      const mark = tx.get(incomingKeyKind + name);
       if (mark === undefined) return;
       const prefix = keyFromBytes(mark) || fieldsOf(name);
-      tx.delete(arrivingKind + name);
+      tx.delete(incomingKeyKind + name);
       tx.deleteRange(prefix, keyAfterPrefix(prefix));
     };
     const removed = this.#own.tasks.retryUntilDone(
@@ -85,8 +85,8 @@ export class IncomingElements {
 
 /** Returns the prefixes of the element rows whose headers have not arrived yet. */
 export function incomingElementPrefixes(view: ReadView): Key[] {
-  return Array.from(view.range(arrivingKind, keyAfterPrefix(arrivingKind)), ([row, mark]) => {
-    return keyFromBytes(mark) || fieldsOf(row.slice(arrivingKind.length));
+  return Array.from(view.range(incomingKeyKind, keyAfterPrefix(incomingKeyKind)), ([row, mark]) => {
+    return keyFromBytes(mark) || fieldsOf(row.slice(incomingKeyKind.length));
   });
 }
 

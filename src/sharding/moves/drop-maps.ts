@@ -8,7 +8,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { executeWithoutQuotas } from "../links/own-shard.ts";
 import type { ShardParts } from "../links/own-shard.ts";
-import { rowsOf } from "../../engine/layout/rows.ts";
+import { rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 const STEP_MAPS = 256;
 
@@ -44,7 +44,7 @@ export async function dropMaps(
 export async function dropPurgedMaps(parts: Parts): Promise<void> {
   const { tip } = parts.shard;
   if (firstNamespaceWithMap(tip) === undefined) return;
-  const known = new Set(rowsOf(tip, childKind).map(([, row]) => decodeNamespace(row).id));
+  const known = new Set(rowsWithPrefix(tip, childKind).map(([, row]) => decodeNamespace(row).id));
   const nextId = nextNamespaceId(tip);
   // The purge could still be rolled back until it is durable.
   await parts.shard.tipDurable();

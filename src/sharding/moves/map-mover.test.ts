@@ -6,7 +6,7 @@ import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";
 import { versionOfStamp } from "../../shard/stamps.ts";
 import { withShardCount } from "../placement/plan.ts";
-import { mapKey, planKey } from "../../engine/layout/rows.ts";
+import { slotMapKey, planKey } from "../../engine/layout/rows.ts";
 
 const ENTRIES = 3_000;
 
@@ -86,7 +86,7 @@ test("maps that were all stored on the meta shard are read there, and then move"
   const { map } = all.shards(0).routes;
   const old = { ...map.evenlyOver([0, 1, 2, 3]).toJSON(), version: map.version + 1 };
   const stored = all.engine(0).shardParts.shard.execute((tx) => {
-    tx.put(mapKey, jsonValue(old));
+    tx.put(slotMapKey, jsonValue(old));
     tx.delete(planKey);
   });
   await all.until(stored);

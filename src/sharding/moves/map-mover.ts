@@ -13,7 +13,7 @@ import { keyU8 } from "../../base/key.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { LinkService } from "../../cluster/links.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
 import { mapOfRow, mapOperations, ZSpace } from "../../models/zmap/rows.ts";
 import { dropMaps } from "./drop-maps.ts";
@@ -22,9 +22,9 @@ import type { IncomingCopy } from "./row-mover.ts";
 import type { MovingRows } from "./row-sender.ts";
 import { executeWithoutQuotas, unknownToAborted, abortToNotRun } from "../links/own-shard.ts";
 import type { LocalShard } from "../links/own-shard.ts";
-import { Placement } from "../../engine/layout/placement.ts";
+import { ShardPlacement } from "../../engine/layout/placement.ts";
 import type { StoredPlacement } from "../../engine/layout/placement.ts";
-import { aheadKey, arrivedKind, placementIn } from "../../engine/layout/rows.ts";
+import { nextPlacementKey, receivedMapsKind, decodePlacement } from "../../engine/layout/rows.ts";
 
 /** The second round copies what was written while other shards finished the first. */
 const ROUNDS_AHEAD = 2;
@@ -57,7 +57,7 @@ export class OrderedMapMover {
     this.#rows = new RowMover<StoredPlacement, Uint8Array>(own, {
       name: "map rows",
       interrupted,
-      rowsOf: (next, owner) => movingMapRows(moving(new Placement(next), links.own, owner)),
+      rowsOf: (next, owner) => movingMapRows(moving(new ShardPlacement(next), links.own, owner)),
       stateOf: () => own.shard.stamps.next(),
       lastWrite: async ({ version }) => {
         await routes.reached(version);
@@ -70,12 +70,14 @@ export class OrderedMapMover {
     this.#service = links.offer<Calls>("maps", {
       copyAhead: async (_from, stored) => {
         routes.check(stored.version - 1);
-        const next = new Placement(stored);
-        await allEnded(next.mapSourcesOf(links.own).map((source) => this.#pull(source, next)));
+        const next = new ShardPlacement(stored);
+        await allSettledOrThrow(
+          next.mapSourcesOf(links.own).map((source) => this.#pull(source, next)),
+        );
       },
       arrive: async (_from, version) => {
         routes.check(version);
-        await allEnded(this.awaited.map((source) => this.#arrival(source)));
+        await allSettledOrThrow(this.awaited.map((source) => this.#arrival(source)));
         // Sync in every fsync mode, because a power loss must not undo a move after the source has
         // deleted its rows.
         await own.log.sync();
@@ -88,19 +90,21 @@ export class OrderedMapMover {
   }
 
   /** Records the move on the meta shard, so that finish() can find its copies after a restart. */
-  async begin(next: Placement): Promise<void> {
+  async begin(next: ShardPlacement): Promise<void> {
     if (!next.maps.isMoving) return;
     await this.#own.shard.execute((tx) => {
       tx.useReserve();
-      tx.put(aheadKey, jsonValue(next));
+      tx.put(nextPlacementKey, jsonValue(next));
     });
   }
 
   /** Implements MoveSteps.copy() on the meta shard. */
-  async copyAhead(next: Placement, round: number): Promise<boolean> {
+  async copyAhead(next: ShardPlacement, round: number): Promise<boolean> {
     const { owners, isMoving } = next.maps;
     if (!isMoving) return true;
-    await allEnded(owners.map((owner) => this.#service.call(owner, "copyAhead", next.toJSON())));
+    await allSettledOrThrow(
+      owners.map((owner) => this.#service.call(owner, "copyAhead", next.toJSON())),
+    );
     return round === ROUNDS_AHEAD;
   }
 
@@ -110,18 +114,18 @@ export class OrderedMapMover {
   async finish(): Promise<void> {
     const { routes, shard } = this.#own;
     const { maps, version } = routes.map;
-    const ahead = shard.tip.get(aheadKey);
+    const ahead = shard.tip.get(nextPlacementKey);
     if (ahead === undefined) return;
-    const { shards } = placementIn(ahead);
+    const { shards } = decodePlacement(ahead);
     const arriving = maps.isMoving ? maps.owners : [];
-    await allEnded(arriving.map((owner) => this.#service.call(owner, "arrive", version)));
+    await allSettledOrThrow(arriving.map((owner) => this.#service.call(owner, "arrive", version)));
     await this.#own.log.sync();
-    await allEnded(shards.map((each) => this.#service.call(each, "sweep", version)));
-    await shard.execute((tx) => tx.delete(aheadKey));
+    await allSettledOrThrow(shards.map((each) => this.#service.call(each, "sweep", version)));
+    await shard.execute((tx) => tx.delete(nextPlacementKey));
   }
 
   get isFinished(): boolean {
-    return this.#own.shard.tip.get(aheadKey) === undefined;
+    return this.#own.shard.tip.get(nextPlacementKey) === undefined;
   }
 
   /** The sources whose maps have not arrived here. */
@@ -129,7 +133,7 @@ export class OrderedMapMover {
     const { routes, links, shard } = this.#own;
     if (!routes.map.maps.isMoving) return [];
     return routes.map.mapSourcesOf(links.own).filter((source) => {
-      const row = shard.durable.get(arrivedKind + keyU8(source));
+      const row = shard.durable.get(receivedMapsKind + keyU8(source));
       return row === undefined || readJson<number>(row) < routes.map.version;
     });
   }
@@ -161,7 +165,7 @@ export class OrderedMapMover {
     await executeWithoutQuotas(shard, (tx) => {
       tx.useReserve();
       shard.stamps.pass(tx, stamp);
-      tx.put(arrivedKind + keyU8(source), jsonValue(map.version));
+      tx.put(receivedMapsKind + keyU8(source), jsonValue(map.version));
     });
   }
 
@@ -169,7 +173,7 @@ export class OrderedMapMover {
    * Pulls the maps from a source, resuming an earlier copy if possible. Returns the source's last
    * stamp.
    */
-  async #pull(source: number, next: Placement): Promise<Uint8Array> {
+  async #pull(source: number, next: ShardPlacement): Promise<Uint8Array> {
     const { routes } = this.#own;
     const { version } = routes.map;
     const options = { isFinal: version === next.version, check: () => routes.check(version) };
@@ -185,7 +189,7 @@ export class OrderedMapMover {
 
   #begin(
     source: number,
-    next: Placement,
+    next: ShardPlacement,
     check: () => void,
   ): Promise<IncomingCopy<StoredPlacement>> {
     // A copy first deletes the local rows of the incoming maps, which would destroy the source's
@@ -214,7 +218,11 @@ export class OrderedMapMover {
   }
 }
 
-function moving(next: Placement, source: number, owner: number): (namespaceId: number) => boolean {
+function moving(
+  next: ShardPlacement,
+  source: number,
+  owner: number,
+): (namespaceId: number) => boolean {
   return (id) => next.sourceOfMap(id) === source && next.ownerOfMap(id) === owner;
 }
 

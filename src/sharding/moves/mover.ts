@@ -22,7 +22,7 @@ import type { IncomingElements } from "./arriving-fields.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
 import { unknownToAborted, abortToNotRun } from "../links/own-shard.ts";
-import type { Placement } from "../../engine/layout/placement.ts";
+import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The maximum number of keys in one move transaction. Clients that use these keys wait for it. */
 const STEP_KEYS = 256;
@@ -140,7 +140,11 @@ export class KeyMover {
     await shard.tipDurable();
   }
 
-  async #handOver(all: readonly NamespacedKey[], owner: number, map: Placement): Promise<void> {
+  async #handOver(
+    all: readonly NamespacedKey[],
+    owner: number,
+    map: ShardPlacement,
+  ): Promise<void> {
     const { shard, locks } = this.#host;
     const keys = all.filter((key) => {
       const name = nameOf(key);
@@ -173,7 +177,7 @@ export class KeyMover {
   }
 
   /** Moves as many of the keys as fit into one transaction, and returns how many it has handled. */
-  async #move(keys: readonly NamespacedKey[], owner: number, map: Placement): Promise<number> {
+  async #move(keys: readonly NamespacedKey[], owner: number, map: ShardPlacement): Promise<number> {
     const { links, shard, openSession } = this.#host;
     assert(owner !== links.own, "A key must move to another shard");
     const coordinator = new Coordinator(this.#host, openSession());

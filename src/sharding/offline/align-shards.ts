@@ -14,17 +14,21 @@ import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
 import type { ShutdownPosition } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { causalCut } from "../../engine/backup/causal-cut.ts";
-import { GrowingStream } from "../../engine/backup/growing-stream.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { GrowingStreamLog } from "../../engine/backup/growing-stream.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import {
   applyLog,
-  lacksShard,
-  notWhole,
-  otherLog,
-  tooOld,
+  missingShardError,
+  incompleteCopyError,
+  otherLogError,
+  nodeTooOldError,
 } from "../../engine/open/leave-cluster.ts";
-import type { ApplyParts, DetachOptions, OwnConnection } from "../../engine/open/leave-cluster.ts";
-import { storedShards } from "../../engine/layout/rows.ts";
+import type {
+  ApplyLogParts,
+  DetachOptions,
+  DetachConnection,
+} from "../../engine/open/leave-cluster.ts";
+import { storedShardCount } from "../../engine/layout/rows.ts";
 import { within } from "../../ports/sleep.ts";
 import type { StoppedShard } from "./stopped-shards.ts";
 
@@ -35,7 +39,7 @@ export interface AlignShardsParts extends Pick<
   DetachOptions,
   "disk" | "clock" | "memtableBytesMax"
 > {
-  readonly connect: (shard: number) => Promise<OwnConnection>;
+  readonly connect: (shard: number) => Promise<DetachConnection>;
   /**
    * The total timeout for reading from the NATS servers. If it is omitted, the wait lasts as long
    * as they make progress.
@@ -43,8 +47,8 @@ export interface AlignShardsParts extends Pick<
   readonly patienceMs?: number | undefined;
 }
 
-type InTime = NonNullable<ApplyParts["inTime"]>;
-type Connected = StoppedShard & OwnConnection;
+type InTime = NonNullable<ApplyLogParts["inTime"]>;
+type Connected = StoppedShard & DetachConnection;
 
 /**
  * Aligns the shards and returns the log position of each. Throws UNAVAILABLE or INVALID_ARGUMENT.
@@ -55,7 +59,7 @@ export async function alignShards(
 ): Promise<ShutdownPosition[]> {
   const { disk, clock, connect } = parts;
   for (const { path } of shards) {
-    if ((await copyProgressFile(disk, path).read()) !== undefined) throw notWhole(path);
+    if ((await copyProgressFile(disk, path).read()) !== undefined) throw incompleteCopyError(path);
   }
   const inTime = deadline(parts);
   const connecting = shards.map(async (each, shard) => ({ ...(await connect(shard)), ...each }));
@@ -79,13 +83,13 @@ async function findCut(
 ): Promise<number[]> {
   const logs = shards.map(({ path, base, state, log, logMadeAt }) => {
     const isOwn = state === undefined ? base.appliedIndex === 0 : isSameLog(logMadeAt, state.log);
-    if (!isOwn) throw otherLog(path);
+    if (!isOwn) throw otherLogError(path);
     const heard = Math.max(base.appliedIndex, state?.stopped?.newest ?? 0);
-    return new GrowingStream(log, clock, async () => heard);
+    return new GrowingStreamLog(log, clock, async () => heard);
   });
   const cut = await causalCut(logs, clock);
   for (const [shard, { path, base }] of shards.entries()) {
-    if (must(logs[shard]).first > base.appliedIndex + 1) throw tooOld(path);
+    if (must(logs[shard]).first > base.appliedIndex + 1) throw nodeTooOldError(path);
   }
   return cut;
 }
@@ -107,8 +111,9 @@ async function reachCut(
   });
   // Wait for all shards even if one fails, because no store may be closed while it is being
   // written.
-  const all = await allEnded(reaching);
-  if (storedShards(meta.base) > shards.length) throw lacksShard(meta.path, shards.length);
+  const all = await allSettledOrThrow(reaching);
+  if (storedShardCount(meta.base) > shards.length)
+    throw missingShardError(meta.path, shards.length);
   await nodeFile(disk, meta.path).write({
     log: meta.logMadeAt,
     stopped: must(all[META_SHARD]),

@@ -9,7 +9,7 @@ import { CronosError } from "../../base/errors.ts";
 import { nodeFile } from "../../cluster/node-file.ts";
 import type { ShutdownPosition } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { beginOwnLog } from "../../engine/open/leave-cluster.ts";
+import { beginLocalLog } from "../../engine/open/leave-cluster.ts";
 import type { DetachOptions } from "../../engine/open/leave-cluster.ts";
 import { alignShards } from "./align-shards.ts";
 import type { AlignShardsParts } from "./align-shards.ts";
@@ -40,7 +40,7 @@ export async function detachShards(dataDir: string, options: DetachShardsOptions
     const state = await file.read();
     if (state !== undefined) await file.write({ ...state, isDetaching: true });
     for (const [shard, { path, isAlone }] of [...shards.entries()].toReversed()) {
-      if (!isAlone) await beginOwnLog(path, must(ends[shard]), options);
+      if (!isAlone) await beginLocalLog(path, must(ends[shard]), options);
       await nodeFile(disk, path).remove();
     }
   });

@@ -4,10 +4,10 @@ import type { NodeState } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { BaseTree } from "../../store/base-tree.ts";
-import { inDirectory } from "../../engine/common/data-directory.ts";
-import { lacksShard } from "../../engine/open/leave-cluster.ts";
+import { explainDirectoryErrors } from "../../engine/common/data-directory.ts";
+import { missingShardError } from "../../engine/open/leave-cluster.ts";
 import type { DetachOptions } from "../../engine/open/leave-cluster.ts";
-import { furtherShards, shardDirectory } from "../../engine/layout/directories.ts";
+import { listNonMetaShards, shardDirectory } from "../../engine/layout/directories.ts";
 
 export type StoppedShardsParts = Pick<DetachOptions, "disk" | "clock" | "openStore" | "warn">;
 
@@ -33,10 +33,10 @@ export async function withStoppedShards(
   const closers: (() => Promise<void>)[] = [];
   try {
     const shards: StoppedShard[] = [];
-    for (const shard of [META_SHARD, ...(await furtherShards(disk, dataDir))]) {
-      if (shard !== shards.length) throw lacksShard(dataDir, shards.length);
+    for (const shard of [META_SHARD, ...(await listNonMetaShards(disk, dataDir))]) {
+      if (shard !== shards.length) throw missingShardError(dataDir, shards.length);
       const path = shardDirectory(dataDir, shard);
-      closers.push(await inDirectory(path, disk.lockDirectory(path, warn)));
+      closers.push(await explainDirectoryErrors(path, disk.lockDirectory(path, warn)));
       const base = await openStore(`${path}/store`);
       closers.push(() => base.close());
       const isAlone = (await findLogDirectory(disk, path)) !== undefined;

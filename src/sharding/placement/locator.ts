@@ -8,7 +8,7 @@ import type { Documents } from "../../engine/documents/documents.ts";
 import { NO_OWNER } from "../../engine/parts/shard-locations.ts";
 import type {
   BucketLayout,
-  Located,
+  LocateTarget,
   ShardLocator,
   ShardProcess,
 } from "../../engine/parts/shard-locations.ts";
@@ -45,7 +45,7 @@ export function shardLocator(parts: LocatorParts): ShardLocator {
   };
 }
 
-function ownerOf(parts: LocatorParts, [kind, namespace, name]: Located): number {
+function ownerOf(parts: LocatorParts, [kind, namespace, name]: LocateTarget): number {
   const { namespaces, shard, routes, topics } = parts;
   const id = orUndefined(() => namespaces.find(shard.tip, namespace).id);
   if (id === undefined) return NO_OWNER;
@@ -59,7 +59,10 @@ function ownerOf(parts: LocatorParts, [kind, namespace, name]: Located): number 
   return topic === undefined || topic.homes !== undefined ? NO_OWNER : shardOfPartition(topic);
 }
 
-function layoutOf(parts: LocatorParts, [kind, namespace, name]: Located): BucketLayout | undefined {
+function layoutOf(
+  parts: LocatorParts,
+  [kind, namespace, name]: LocateTarget,
+): BucketLayout | undefined {
   const {
     namespaces,
     shard: { tip },

@@ -9,7 +9,7 @@ import { shardNumbers, META_SHARD, SHARDS_MAX, SlotMap } from "../../cluster/slo
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
 import { readJson } from "../../models/events/topics/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { mapIn, mapKey, planKey, storedShards } from "../../engine/layout/rows.ts";
+import { decodeSlotMap, slotMapKey, planKey, storedShardCount } from "../../engine/layout/rows.ts";
 
 export interface ShardPlan extends ReplicaAssignment {
   /** The intended owner of each slot. This map never has slots in transit. */
@@ -32,13 +32,13 @@ export function readShardPlan(view: ReadView): ShardPlan {
   const row = view.get(planKey);
   const stored = row && readJson<StoredPlan>(row);
   if (stored !== undefined) return { ...stored, map: new SlotMap(stored.map) };
-  return { map: mapIn(view.get(mapKey)).settled(), kept: 1, drained: [], pinned: [] };
+  return { map: decodeSlotMap(view.get(slotMapKey)).settled(), kept: 1, drained: [], pinned: [] };
 }
 
 /** Returns the number of shards that must run. */
 export function processesNeeded(view: ReadView): number {
   const { map, kept } = readShardPlan(view);
-  return Math.max(map.shards.length, kept, storedShards(view));
+  return Math.max(map.shards.length, kept, storedShardCount(view));
 }
 
 /**

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { Placement } from "../../engine/layout/placement.ts";
+import { ShardPlacement } from "../../engine/layout/placement.ts";
 import { SlotRoutes } from "./routes.ts";
 
 test("hold() waits for commands in flight, and holds new commands until the new map", async () => {
-  const routes = new SlotRoutes(new Placement(), new SimulatedClock());
+  const routes = new SlotRoutes(new ShardPlacement(), new SimulatedClock());
   routes.enter();
   const held = routes.hold();
   const next = routes.pass(async () => routes.map.version);
@@ -21,7 +21,7 @@ test("hold() waits for commands in flight, and holds new commands until the new 
 
 test("a hold times out if a command is slow or the new map never arrives", async () => {
   const clock = new SimulatedClock();
-  const routes = new SlotRoutes(new Placement(), clock);
+  const routes = new SlotRoutes(new ShardPlacement(), clock);
   routes.enter();
   const all = Promise.all([routes.hold(), routes.pass(async () => "ran")]);
   await clock.advance(2_000);

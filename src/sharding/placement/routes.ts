@@ -9,7 +9,7 @@ import { isCronosError } from "../../base/errors.ts";
 import type { CronosError } from "../../base/errors.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { Placement } from "../../engine/layout/placement.ts";
+import type { ShardPlacement } from "../../engine/layout/placement.ts";
 import { within } from "../../ports/sleep.ts";
 
 /** The timeouts for commands in flight to finish, and for held commands to get the new map. */
@@ -24,7 +24,7 @@ export const outdatedMapMessage =
   "Slots were reassigned to other shards: nothing was done, send it again";
 
 export class SlotRoutes {
-  map: Placement;
+  map: ShardPlacement;
   /** The promise that new key commands must await, while there is a hold. */
   held: Promise<void> | undefined;
   readonly #clock: Clock;
@@ -32,7 +32,7 @@ export class SlotRoutes {
   #inFlight = 0;
   readonly #drained: (() => void)[] = [];
 
-  constructor(map: Placement, clock: Clock) {
+  constructor(map: ShardPlacement, clock: Clock) {
     this.map = map;
     this.#clock = clock;
   }
@@ -85,7 +85,7 @@ export class SlotRoutes {
     await within(this.#clock, DRAIN_MS_MAX, new Promise<void>((done) => this.#drained.push(done)));
   }
 
-  adopt(map: Placement): void {
+  adopt(map: ShardPlacement): void {
     this.map = map;
     for (const listener of this.#listeners) listener();
   }

@@ -8,7 +8,7 @@
  * deliveries, so it never overwrites a newer value. Copying twice is harmless, so after a restart
  * the copy starts over.
  */
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { jsonBytes } from "../../models/series/catalog/catalog-rows.ts";
 import type { SlotMap } from "../../cluster/slot-map.ts";
 import type { Measurement } from "../../models/series/catalog/measurement.ts";
@@ -18,7 +18,7 @@ import { intersectIds } from "../../models/series/index/series-ids.ts";
 import { splitBatch } from "../../models/series/lines/split-batch.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { leftBehindKey, mapIn } from "../../engine/layout/rows.ts";
+import { leftoverPointsKey, decodeSlotMap } from "../../engine/layout/rows.ts";
 import type { SeriesModels } from "../../engine/series/state/series-models.ts";
 import { seriesSlot } from "../../engine/series/points/point-calls.ts";
 
@@ -52,7 +52,7 @@ export class PointMover {
 
   hasReached(wanted: SlotMap): boolean {
     const { points, spread } = this.#models;
-    const isClean = this.#shard.tip.get(leftBehindKey) === undefined;
+    const isClean = this.#shard.tip.get(leftoverPointsKey) === undefined;
     // With one shard the outbox must be empty too, because a plain database never delivers it.
     return spread.map.hasReached(wanted) && isClean && points.isSpread === wanted.shards.length > 1;
   }
@@ -104,14 +104,16 @@ export class PointMover {
 
   #settle(tx: Transaction, map: SlotMap): void {
     this.#models.spread.setMap(tx, map.settled());
-    tx.put(leftBehindKey, jsonBytes(map));
+    tx.put(leftoverPointsKey, jsonBytes(map));
   }
 
   async #copyMeasurement(measurement: Measurement, only?: Uint32Array): Promise<void> {
     const { spread, catalog } = this.#models;
     for (const policy of catalog.databaseById(measurement.databaseId)?.policies ?? []) {
       const { sources } = spread.map;
-      await allEnded(sources.map((source) => this.#copy({ source, measurement, policy, only })));
+      await allSettledOrThrow(
+        sources.map((source) => this.#copy({ source, measurement, policy, only })),
+      );
     }
   }
 
@@ -150,7 +152,9 @@ export class PointMover {
     const of = { policy, measurementId: measurement.id, fields: measurement.fields.length };
     const piece = await service.call(source, "export", { ...of, seriesIds, from });
     const parts = splitBatch(piece.batch, (id) => spread.map.ownerOf(seriesSlot(id)));
-    await allEnded(Array.from(parts, ([owner, batch]) => service.call(owner, "store", [batch])));
+    await allSettledOrThrow(
+      Array.from(parts, ([owner, batch]) => service.call(owner, "store", [batch])),
+    );
     return piece;
   }
 
@@ -159,10 +163,10 @@ export class PointMover {
    * series may return to a shard only after its old points there are deleted.
    */
   async #dropLeftBehind(): Promise<void> {
-    const row = this.#shard.tip.get(leftBehindKey);
+    const row = this.#shard.tip.get(leftoverPointsKey);
     if (row === undefined) return;
     const { spread } = this.#models;
-    const map = mapIn(row);
+    const map = decodeSlotMap(row);
     await this.#shard.tipDurable();
     for (const source of map.sources) {
       const service = await spread.reach([source]);
@@ -173,7 +177,7 @@ export class PointMover {
     while (spread.map.shards.length === 1 && spread.isInUse) await spread.outbox.inTurn(() => {});
     await this.#shard.execute((tx) => {
       tx.useReserve();
-      tx.delete(leftBehindKey);
+      tx.delete(leftoverPointsKey);
     });
   }
 

@@ -6,7 +6,7 @@ import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Links, LinkService } from "../../cluster/links.ts";
 import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
-import { InOrder } from "../../engine/common/in-order.ts";
+import { SerialQueue } from "../../engine/common/in-order.ts";
 import { HeldPart } from "../../influxql/held-memory.ts";
 import type { HeldMemory } from "../../influxql/held-memory.ts";
 import { paceOn, Pacer } from "../../influxql/select/plan/pacer.ts";
@@ -21,7 +21,7 @@ import type { StorageView } from "../../models/series/points/view.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import { PointBytes } from "../../engine/limits/point-bytes.ts";
+import { PointStorageMeter } from "../../engine/limits/point-bytes.ts";
 import { answerOf } from "../../engine/series/points/point-views.ts";
 import type { SinglePoints, ViewQuestion } from "../../engine/series/points/point-views.ts";
 import type { SeriesModels } from "../../engine/series/state/series-models.ts";
@@ -54,15 +54,15 @@ export function servePoints(parts: PointServiceParts): LinkService<PointCalls> {
   const { links, shard, models } = parts;
   const { own } = models;
   const views = new OpenViews(parts);
-  const bytes = new PointBytes(parts);
+  const bytes = new PointStorageMeter(parts);
   const durably = async <T>(answer: T | Promise<T>): Promise<T> => {
     await shard.tipDurable();
     return answer;
   };
   // A call keeps running after its link has closed. These queues keep calls on the next link from
   // overtaking it.
-  const changes = new InOrder();
-  const cleanings = new InOrder();
+  const changes = new SerialQueue();
+  const cleanings = new SerialQueue();
   return links.offer<PointCalls>("points", {
     apply: async (_from, deliveries, end) => {
       await Promise.all(await changes.run(() => apply(deliveries, end, parts)));

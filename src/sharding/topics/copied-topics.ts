@@ -1,7 +1,7 @@
 /** Serves stale reads of topics from this node's replicas of their shards. See node-copies.ts. */
 import type { LinkService } from "../../cluster/links.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
-import type { Arguments } from "../../engine/operations/operation.ts";
+import type { OperationArguments } from "../../engine/operations/operation.ts";
 import { movedAway } from "../../models/events/topics/topic.ts";
 import { followerError } from "../../shard/following-shard.ts";
 import type { ScopedEvents } from "../../engine/events/events-service.ts";
@@ -35,7 +35,7 @@ type Shares = ReadonlyMap<number, readonly TopicPartitions[]>;
  */
 export function isTopicRead(name: string, args: readonly unknown[]): boolean {
   if (name === "topics.call") {
-    const [, call, given = []] = args as readonly [unknown, string, Arguments?];
+    const [, call, given = []] = args as readonly [unknown, string, OperationArguments?];
     return call === "countsOfTopics" || !eventOperation(call).writes(given);
   }
   if (name === "topic reads.read") return args[0] !== "step";

@@ -13,9 +13,9 @@ import type {
   EncodedSubscriber,
   EncodedSubscription,
 } from "../../engine/events/encoded-events.ts";
-import type { EncodedTake, TakeOptions } from "../../engine/events/event-take.ts";
+import type { EncodedPoll, TakeOptions } from "../../engine/events/event-take.ts";
 import type { BatchReceipt, PublishReceipt } from "../../engine/events/events-api.ts";
-import type { EventsService, ServiceScope } from "../../engine/events/events-service.ts";
+import type { EventsService, EventsServiceScope } from "../../engine/events/events-service.ts";
 import type { PublishCall, AnyPublishReceipt } from "./publish-call.ts";
 import type { PublishRouter } from "./publish-router.ts";
 import { RoutedSubscription } from "./routed-subscription.ts";
@@ -109,7 +109,7 @@ export class DirectEvents {
     return this.local.work(...args);
   }
 
-  takeEncoded(options: TakeOptions): EncodedTake {
+  takeEncoded(options: TakeOptions): EncodedPoll {
     return routedTake(this.streamParts, options);
   }
 
@@ -125,7 +125,7 @@ export class DirectEvents {
     return this.local.countsOfTopics();
   }
 
-  protected get scope(): ServiceScope {
+  protected get scope(): EventsServiceScope {
     return this.local.scope;
   }
 

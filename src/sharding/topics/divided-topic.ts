@@ -3,18 +3,18 @@ import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { pushTo } from "../../base/maps.ts";
 import { allApplied, failInPart } from "../../base/outcome.ts";
 import type { Links, LinkService } from "../../cluster/links.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
-import { invoker } from "../../engine/operations/operation.ts";
+import { methodInvoker } from "../../engine/operations/operation.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import { SELECTED_IDS_MAX } from "../../models/events/changes/select.ts";
 import { hashId1 } from "../../models/events/messages/event-list.ts";
 import { answerBytes } from "../../models/events/topics/page-size.ts";
 import { deadLetterKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import { refuseToJoin } from "../../engine/events/bound-groups.ts";
-import { letterBytes } from "../../engine/events/dead-letter-admin.ts";
-import { encodeToken } from "../../engine/events/event-queries.ts";
+import { checkGroupJoinable } from "../../engine/events/bound-groups.ts";
+import { deadLetterBytes } from "../../engine/events/dead-letter-admin.ts";
+import { encodePendingToken } from "../../engine/events/event-queries.ts";
 import type {
   ChangedEvents,
   EventSelector,
@@ -75,7 +75,7 @@ export class DividedTopic {
   async run(name: TopicCallName, args: TopicCallArguments<TopicCallName>): Promise<unknown> {
     const { merge } = eventOperation(name);
     if (merge === "group") await this.#ensureGroup(args[0] as string);
-    if (merge === undefined || merge === "custom") return invoker(name)(this, args);
+    if (merge === undefined || merge === "custom") return methodInvoker(name)(this, args);
     const results: readonly unknown[] = await this.#all(name, args);
     return results.reduce(merges[merge] as (one: unknown, other: unknown) => unknown);
   }
@@ -103,7 +103,7 @@ export class DividedTopic {
 
   async listPending(...args: TopicCallArguments<"listPending">) {
     const tokenOf = ({ at: due, partition, offset }: StoredEvent) => {
-      return encodeToken({ due, partition, offset });
+      return encodePendingToken({ due, partition, offset });
     };
     const pages = await this.#all("listPending", args);
     return merged(pages, { limit: args[0].limit, bytesOf: answerBytes, tokenOf });
@@ -115,7 +115,7 @@ export class DividedTopic {
     const groups = await this.#parts.topicParts.call(shardOfPartition(this.#topic), "groups", id);
     return merged(pages, {
       limit: args[0].limit,
-      bytesOf: letterBytes,
+      bytesOf: deadLetterBytes,
       tokenOf: (letter) => {
         const key = deadLetterKey(id, groups.get(letter.group)?.id ?? 0, letter);
         return keyToBytes(key).toString("base64url");
@@ -129,7 +129,7 @@ export class DividedTopic {
   }
 
   async createGroup(...args: TopicCallArguments<"createGroup">) {
-    refuseToJoin(args[0], this.#topic.ref);
+    checkGroupJoinable(args[0], this.#topic.ref);
     await this.#parts.groups.ensure(this.#topic, args[0]);
     return (await this.#all("createGroup", args).catch(failInPart)).reduce(mergeGroupInfo);
   }
@@ -184,7 +184,7 @@ export class DividedTopic {
     const asked = shardsOfTopic(this.#topic, partition).map((each) =>
       this.#parts.on(each, name, args),
     );
-    return eventOperation(name).writes(args) ? allApplied(asked) : allEnded(asked);
+    return eventOperation(name).writes(args) ? allApplied(asked) : allSettledOrThrow(asked);
   }
 
   #ensureGroup(name: string): Promise<void> {

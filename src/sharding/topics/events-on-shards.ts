@@ -6,17 +6,17 @@ import { assert } from "../../base/assert.ts";
 import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
 import { eventOperations } from "../../engine/operations/event-operations.ts";
 import type { EventOperation } from "../../engine/operations/event-row.ts";
-import { implement, invoker } from "../../engine/operations/operation.ts";
+import { implementOperations, methodInvoker } from "../../engine/operations/operation.ts";
 import { DirectEvents } from "./direct-events.ts";
 import type { DirectEventsParts } from "./direct-events.ts";
 import { RoutedEvents } from "./routed-events.ts";
 import type { RoutedEventsParts } from "./routed-events.ts";
 import type { TopicCallArguments, TopicCallName } from "./topic-calls.ts";
 
-const onMeta = implement<ScopedEvents, RoutedEvents, EventOperation>(
+const onMeta = implementOperations<ScopedEvents, RoutedEvents, EventOperation>(
   eventOperations,
   (name, { at, topics }) => {
-    const call = invoker(name);
+    const call = methodInvoker(name);
     if (at === "meta") return ({ local }, args) => call(local, args);
     if (at === "topic") {
       return async (router, args) => {
@@ -36,8 +36,8 @@ const onMeta = implement<ScopedEvents, RoutedEvents, EventOperation>(
  * The other processes support only the direct calls. Their gateways forward all other requests to
  * the meta shard.
  */
-const onOthers = implement<ScopedEvents, DirectEvents>(eventOperations, (name) => {
-  if (name in DirectEvents.prototype) return invoker(name);
+const onOthers = implementOperations<ScopedEvents, DirectEvents>(eventOperations, (name) => {
+  if (name in DirectEvents.prototype) return methodInvoker(name);
   return () => assert(false, `${name}() must be called on the meta shard`);
 });
 

@@ -3,13 +3,9 @@ import { earliest } from "../../models/events/monitor/backlog.ts";
 import type { Backlog } from "../../models/events/monitor/backlog.ts";
 import type { TopicTimeline } from "../../models/events/monitor/timeline.ts";
 import type { GroupInfo, TopicInfo } from "../../engine/events/events-api.ts";
-import type { DeadError } from "../../engine/monitor/search-dead-letters.ts";
-import { MEMBERS_MAX } from "../../engine/monitor/standings.ts";
-import type {
-  GroupStanding,
-  MemberStanding,
-  TopicStanding,
-} from "../../engine/monitor/standings.ts";
+import type { DeadLetterErrorSummary } from "../../engine/monitor/search-dead-letters.ts";
+import { LISTED_MEMBERS_MAX } from "../../engine/monitor/standings.ts";
+import type { GroupStatus, MemberStatus, TopicStatus } from "../../engine/monitor/standings.ts";
 
 /** Merges the items that have equal keys, keeping the order of first occurrence. */
 export function mergeByKey<Item>(
@@ -58,7 +54,7 @@ export function mergeGroupInfo(one: GroupInfo, other: GroupInfo): GroupInfo {
   };
 }
 
-export function mergeTopicStatus(one: TopicStanding, other: TopicStanding): TopicStanding {
+export function mergeTopicStatus(one: TopicStatus, other: TopicStatus): TopicStatus {
   return {
     ...sumFields(mergeBacklogs(one, other), [other], ["published", "fired"]),
     nextDueAt: earliest([one.nextDueAt, other.nextDueAt]),
@@ -66,7 +62,7 @@ export function mergeTopicStatus(one: TopicStanding, other: TopicStanding): Topi
   };
 }
 
-export function mergeGroupStatus(one: GroupStanding, other: GroupStanding): GroupStanding {
+export function mergeGroupStatus(one: GroupStatus, other: GroupStatus): GroupStatus {
   const members = mergeByKey([...one.members, ...other.members], ({ id }) => id, mergeMembers);
   return {
     ...mergeBacklogs(one, other),
@@ -75,7 +71,7 @@ export function mergeGroupStatus(one: GroupStanding, other: GroupStanding): Grou
     lastAckAt: latest(one.lastAckAt, other.lastAckAt),
     nextStartAt: latest(one.nextStartAt, other.nextStartAt),
     memberCount: Math.max(members.length, one.memberCount, other.memberCount),
-    members: members.slice(0, MEMBERS_MAX),
+    members: members.slice(0, LISTED_MEMBERS_MAX),
   };
 }
 
@@ -86,7 +82,10 @@ export function mergeTimelines<Line extends TopicTimeline>(one: Line, other: Lin
   return { ...one, ...Object.fromEntries(sums), exact: one.exact && other.exact };
 }
 
-export function mergeDeadLetterErrors(one: DeadError, other: DeadError): DeadError {
+export function mergeDeadLetterErrors(
+  one: DeadLetterErrorSummary,
+  other: DeadLetterErrorSummary,
+): DeadLetterErrorSummary {
   const newer = other.lastAt > one.lastAt ? other : one;
   return {
     ...newer,
@@ -100,7 +99,7 @@ function mergeBacklogs<Standing extends Backlog>(one: Standing, other: Standing)
   return { ...sums, oldestDueAt: earliest([one.oldestDueAt, other.oldestDueAt]) };
 }
 
-function mergeMembers(one: MemberStanding, other: MemberStanding): MemberStanding {
+function mergeMembers(one: MemberStatus, other: MemberStatus): MemberStatus {
   const credits = Math.min(one.credits, other.credits);
   const lastAckAt = latest(one.lastAckAt, other.lastAckAt);
   return { ...sumFields(one, [other], ["out"]), credits, lastAckAt };

@@ -6,7 +6,7 @@ import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { globalTopics } from "../../models/events/messages/topic-ref.ts";
 import { lastOutboxKey } from "../../models/events/results/outbox.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
@@ -80,7 +80,7 @@ export class OutboxSender {
 
   async #flushOn(shards: readonly number[]): Promise<void> {
     const upgraded = shards.filter((shard) => !this.#parts.places.runsEarlierRelease(shard));
-    await allEnded(upgraded.map((shard) => this.#service.call(shard, "flush")));
+    await allSettledOrThrow(upgraded.map((shard) => this.#service.call(shard, "flush")));
     // Flush the local outbox last, because the other shards' messages can add to it.
     await this.#flush();
   }

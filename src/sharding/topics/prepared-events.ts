@@ -8,9 +8,9 @@ import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import type { Actor, AuditEntry, ChangeLog } from "../../engine/auth/change-log.ts";
-import { checkExpected } from "../../engine/events/expected-ids.ts";
-import { eventsEntry } from "../../engine/operations/audit-texts.ts";
+import type { Actor, AuditEntry, AuditLog } from "../../engine/auth/change-log.ts";
+import { checkDuplicatePrediction } from "../../engine/events/expected-ids.ts";
+import { eventsAuditEntry } from "../../engine/operations/audit-texts.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
@@ -69,7 +69,7 @@ export interface EventChangeCalls {
 export interface PreparedEventsParts extends TopicParts {
   readonly host: CoordinatorHost;
   readonly prepared: Pick<PreparedTransactions, "finishers">;
-  readonly audit: Pick<ChangeLog, "note">;
+  readonly audit: Pick<AuditLog, "note">;
 }
 
 export class PreparedEvents {
@@ -198,7 +198,7 @@ export class PreparedEvents {
     if (foreseen !== undefined && comparableResult(foreseen) !== comparableResult(result))
       throw abortedError(reasonTopicsChanged);
     if (expected !== undefined && change.kind === "publish") {
-      checkExpected(expected, must(result.receipt).duplicate, change.event);
+      checkDuplicatePrediction(expected, must(result.receipt).duplicate, change.event);
     }
     return result;
   }
@@ -218,7 +218,7 @@ export class PreparedEvents {
       if (replyTo !== undefined) this.service.tell(replyTo, "applied", id, results);
       for (const [at, change] of changes.entries()) {
         if (change.actor === undefined || !("selector" in change)) continue;
-        const entry = eventsEntry({ ...change, count: results[at]?.count ?? 0 }, change.actor);
+        const entry = eventsAuditEntry({ ...change, count: results[at]?.count ?? 0 }, change.actor);
         if (entry === false) continue;
         const namespace = this.#parts.host.namespaces.pathOf(change.namespaceId);
         this.service.tell(META_SHARD, "audit", change.actor, { ...entry, namespace });

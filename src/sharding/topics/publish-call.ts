@@ -6,7 +6,7 @@ import { encodePublishOptions, isReplacing } from "../../engine/events/publish-o
 import { EventList } from "../../models/events/messages/event-list.ts";
 import { FieldReader } from "../../models/events/messages/field-reader.ts";
 import { withScheduleTime } from "../../models/events/messages/schedule-time.ts";
-import { encodedParts, joinReceipts } from "../../engine/events/batch-parts.ts";
+import { splitEncodedBatch, joinReceipts } from "../../engine/events/batch-parts.ts";
 import type {
   BatchReceipt,
   PublishOptions,
@@ -118,7 +118,7 @@ export function splitPublish<Target>(
 function cut(request: PublishCall, events: EventList, positions: readonly number[]): PublishCall {
   const { call, args } = request;
   if (call === "publishBatchEncoded") {
-    const options = encodePublishOptions(encodedParts(args[0]).options);
+    const options = encodePublishOptions(splitEncodedBatch(args[0]).options);
     return { call, args: [batchOf(events, positions, options), args[1]] };
   }
   if (call !== "publishBatch") return request;

@@ -14,7 +14,7 @@ import { unknownOutcomeError } from "../../base/outcome.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { checkId } from "../../engine/events/batch-queries.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { BatchInput } from "../../engine/events/results-api.ts";
@@ -156,7 +156,7 @@ export class RoutedChanges implements DeferredChanges {
       await this.#coordinator.join(shard);
       added.results.set(shard, must((await this.#call(shard, "foresee", own)).result));
     });
-    await allEnded(asked).catch((error: unknown) => this.#fail(error));
+    await allSettledOrThrow(asked).catch((error: unknown) => this.#fail(error));
     added.isForeseen = true;
   }
 
@@ -213,7 +213,7 @@ export class RoutedChanges implements DeferredChanges {
       });
       return void this.#awaited.push({ shard, link: links.to(shard), name, heard });
     });
-    await allEnded(sent);
+    await allSettledOrThrow(sent);
   }
 
   #call(shard: number, name: "atCommit" | "foresee", own: NonNullable<ReturnType<Shares["get"]>>) {

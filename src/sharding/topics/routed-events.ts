@@ -1,7 +1,7 @@
 /** Implements the event operations that need custom routing on the meta shard. */
 import { allApplied } from "../../base/outcome.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { awaitResult, endsWait } from "../../engine/events/await-result.ts";
+import { awaitResult, endsResultWait } from "../../engine/events/await-result.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -132,7 +132,7 @@ export class RoutedEvents extends DirectEvents {
     const read = () => this.at(name, "result", [name, id]);
     return awaitResult(this.scope.parts.options.clock, options, async (leftMs) => {
       const value = await read();
-      if (leftMs === 0 || endsWait(value, options)) return value;
+      if (leftMs === 0 || endsResultWait(value, options)) return value;
       const wait = { ...options, waitMs: Math.min(leftMs, REMOTE_WAIT_MS_MAX) };
       const waits = shardsOfTopic(this.#find(name)).map((shard) => {
         const signal = shard === META_SHARD ? options.signal : undefined;

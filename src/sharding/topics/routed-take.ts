@@ -2,7 +2,7 @@
 import { outcomeOf } from "../../base/outcome.ts";
 import type { EncodedDelivery } from "../../engine/events/encoded-events.ts";
 import { TAKE_BYTES } from "../../engine/events/event-take.ts";
-import type { EncodedTake, TakeOptions } from "../../engine/events/event-take.ts";
+import type { EncodedPoll, TakeOptions } from "../../engine/events/event-take.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import { deliveryBytes } from "./hosted-streams.ts";
 import type { StreamParts } from "./routed-subscription.ts";
@@ -17,11 +17,11 @@ const notNow = { ok: false, error: "", delayMs: 0, isPostponed: true } as const;
  */
 type Taken = readonly EncodedDelivery[] | undefined;
 
-export function routedTake(parts: StreamParts, options: TakeOptions): EncodedTake {
+export function routedTake(parts: StreamParts, options: TakeOptions): EncodedPoll {
   return new RoutedTake(parts, options);
 }
 
-class RoutedTake implements EncodedTake {
+class RoutedTake implements EncodedPoll {
   readonly taken: Promise<readonly EncodedDelivery[]>;
   readonly #parts: StreamParts;
   readonly #options: TakeOptions;

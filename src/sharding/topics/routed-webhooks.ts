@@ -1,7 +1,7 @@
 /** A webhook is stored with its topic, and the process of that shard sends its requests. */
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import type { WebhookPlace, WebhookStore } from "../../engine/webhooks/webhooks.ts";
+import type { WebhookRef, WebhookStore } from "../../engine/webhooks/webhooks.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { RoutedEventsParts } from "./routed-events.ts";
 import type { TopicParts } from "./topic-parts.ts";
@@ -28,7 +28,7 @@ export function routedWebhooks(
   service: LinkService<WebhookStore>,
 ): WebhookStore {
   const { routes, places, placer, links } = parts;
-  const finder = (place: WebhookPlace) => () => places.find(place.namespaceId, place.topic);
+  const finder = (place: WebhookRef) => () => places.find(place.namespaceId, place.topic);
   return {
     list: (namespaceId) => {
       return routes.run({ topics: () => undefined }, async () => {

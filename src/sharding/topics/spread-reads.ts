@@ -2,7 +2,7 @@
 import { keyU48, keyU48Max } from "../../base/key.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { idsOf } from "../../engine/monitor/monitor.ts";
+import { topicIdsOf } from "../../engine/monitor/monitor.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import type { Watcher } from "../../models/events/history/topic-watchers.ts";
 import type { DeadCursor } from "../../models/events/monitor/dead-scan.ts";
@@ -12,17 +12,24 @@ import { answerBytes } from "../../models/events/topics/page-size.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { pageLimit } from "../../engine/common/page.ts";
 import type { BulkTaskRow } from "../../engine/monitor/bulk-task.ts";
-import { placeIn, tokenOf } from "../../engine/monitor/page-token.ts";
+import { decodePageToken, encodePageToken } from "../../engine/monitor/page-token.ts";
 import { mergeSchedulePages, RUN_SCHEDULES_MAX } from "../../engine/monitor/schedule-lists.ts";
-import { isCursor, mostFrequent } from "../../engine/monitor/search-dead-letters.ts";
-import type { DeadError, DeadPage, DeadQuery } from "../../engine/monitor/search-dead-letters.ts";
+import {
+  isDeadLetterCursor,
+  mostFrequentErrors,
+} from "../../engine/monitor/search-dead-letters.ts";
+import type {
+  DeadLetterErrorSummary,
+  DeadLetterPage,
+  DeadLetterSearch,
+} from "../../engine/monitor/search-dead-letters.ts";
 import type { FoundEvent, SearchPage, SearchQuery } from "../../engine/monitor/search-events.ts";
 import type {
-  AwayReads,
-  EventLife,
-  GroupPlace,
-  Ids,
-  OwnReads,
+  RemoteMonitorCalls,
+  EventDetails,
+  GroupRef,
+  TopicIds,
+  LocalTopicReads,
   TopicReads,
 } from "../../engine/monitor/topic-reads.ts";
 import { within } from "../../ports/sleep.ts";
@@ -47,8 +54,8 @@ import { topicsByShard, shardOfPartition, shardsOfTopic } from "./topic-place.ts
 const SEARCH_MS = 200;
 const POINTS_MS_MAX = 2_000;
 
-type Name = Exclude<keyof OwnReads, "watch">;
-type Result<Read extends Name> = Awaited<ReturnType<OwnReads[Read]>>;
+type Name = Exclude<keyof LocalTopicReads, "watch">;
+type Result<Read extends Name> = Awaited<ReturnType<LocalTopicReads[Read]>>;
 type Reads = LinkService<{ read(name: Name, args: readonly unknown[]): unknown }>;
 
 export function serveTopicReads({ links, monitors, shard }: TopicParts): Reads {
@@ -61,14 +68,14 @@ export function serveTopicReads({ links, monitors, shard }: TopicParts): Reads {
   });
 }
 
-export class ShardedTopicReads implements TopicReads, AwayReads {
+export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
   readonly #parts: Omit<StreamParts, "namespaceId"> & { readonly reads: Reads };
 
   constructor(parts: Omit<StreamParts, "namespaceId"> & { readonly reads: Reads }) {
     this.#parts = parts;
   }
 
-  async topics(ids: Ids) {
+  async topics(ids: TopicIds) {
     const read = await this.#each(ids, async (shard, own) => {
       const standings = await this.#read(shard, "topics", own);
       return own.map((id, at) => [id, standings[at]] as const);
@@ -82,7 +89,7 @@ export class ShardedTopicReads implements TopicReads, AwayReads {
     });
   }
 
-  async groups(places: readonly GroupPlace[]) {
+  async groups(places: readonly GroupRef[]) {
     const ids = [...new Set(places.map(({ topicId }) => topicId))];
     const read = await this.#each(ids, async (shard, own) => {
       const here = new Set(own);
@@ -94,7 +101,7 @@ export class ShardedTopicReads implements TopicReads, AwayReads {
     return places.map((place) => byPlace.get(place));
   }
 
-  async timeline(ids: Ids, { from, to, bins, scale }: TimeAxis) {
+  async timeline(ids: TopicIds, { from, to, bins, scale }: TimeAxis) {
     const axis = { from, to, bins, scale };
     const now = this.#parts.clock.now();
     // A shard may run out of time before it has read all its topics.
@@ -115,7 +122,7 @@ export class ShardedTopicReads implements TopicReads, AwayReads {
     return { now, edges: read[0]?.edges ?? [], topics, complete };
   }
 
-  search(ids: Ids, query: SearchQuery): Promise<SearchPage<FoundEvent>> {
+  search(ids: TopicIds, query: SearchQuery): Promise<SearchPage<FoundEvent>> {
     const { routes, clock } = this.#parts;
     return routes.run({ topics: () => this.#find(ids) }, async () => {
       const limit = pageLimit(query.limit);
@@ -128,14 +135,14 @@ export class ShardedTopicReads implements TopicReads, AwayReads {
         const following = runs[at + 1]?.[0];
         if (page.next !== undefined || following === undefined) return { ...page, scanned };
         if (page.items.length === 0 && (page.scanned === 0 || clock.monotonic() < until)) continue;
-        const next = tokenOf([following.name, 0]);
+        const next = encodePageToken([following.name, 0]);
         return { items: page.items, next, scanned, complete: page.items.length >= limit };
       }
       return this.#read(META_SHARD, "search", [], query);
     });
   }
 
-  async life(topicId: number, id: string): Promise<EventLife | undefined> {
+  async life(topicId: number, id: string): Promise<EventDetails | undefined> {
     const read = await this.#each([topicId], (shard) => this.#read(shard, "life", topicId, id));
     const lives = read.filter((each) => each !== undefined);
     if (lives.length <= 1) return lives[0];
@@ -150,7 +157,7 @@ export class ShardedTopicReads implements TopicReads, AwayReads {
     return { whereabouts, history: history.sort((a, b) => a.time - b.time) };
   }
 
-  async deadLetters(ids: Ids, query: DeadQuery): Promise<DeadPage> {
+  async deadLetters(ids: TopicIds, query: DeadLetterSearch): Promise<DeadLetterPage> {
     const pages = await this.#each(ids, (shard, own) =>
       this.#read(shard, "deadLetters", own, query),
     );
@@ -162,18 +169,18 @@ export class ShardedTopicReads implements TopicReads, AwayReads {
       this.#read(shard, "deadErrors", own, filter),
     );
     const parts = read.flatMap((each) => each.errors);
-    const keyOf = ({ topic, group, pattern }: DeadError) => [topic, group, pattern];
-    const errors = mostFrequent(mergeByKey(parts, keyOf, mergeDeadLetterErrors));
+    const keyOf = ({ topic, group, pattern }: DeadLetterErrorSummary) => [topic, group, pattern];
+    const errors = mostFrequentErrors(mergeByKey(parts, keyOf, mergeDeadLetterErrors));
     return { errors, complete: read.every(({ complete }) => complete) };
   }
 
   async schedules(...[ids, query]: Parameters<TopicReads["schedules"]>) {
-    const read = (shard: number, own: Ids) => this.#read(shard, "schedules", own, query);
+    const read = (shard: number, own: TopicIds) => this.#read(shard, "schedules", own, query);
     return mergeSchedulePages(await this.#each(this.#scheduled(ids), read), pageLimit(query.limit));
   }
 
   async runs(...[ids, query]: Parameters<TopicReads["runs"]>) {
-    const read = (shard: number, own: Ids) => this.#read(shard, "runs", own, query);
+    const read = (shard: number, own: TopicIds) => this.#read(shard, "runs", own, query);
     const limit = Math.min(query.limit ?? Infinity, RUN_SCHEDULES_MAX);
     return mergeSchedulePages(await this.#each(this.#scheduled(ids), read), limit);
   }
@@ -219,7 +226,7 @@ export class ShardedTopicReads implements TopicReads, AwayReads {
   async #search(run: readonly Topic[], query: SearchQuery): Promise<SearchPage<FoundEvent>> {
     const [topic] = run;
     if (topic?.homes === undefined)
-      return this.#read(shardOfPartition(topic), "search", idsOf(run), query);
+      return this.#read(shardOfPartition(topic), "search", topicIdsOf(run), query);
     const asked = shardsOfTopic(topic).map((shard) =>
       this.#read(shard, "searchPart", topic.id, query),
     );
@@ -234,18 +241,18 @@ export class ShardedTopicReads implements TopicReads, AwayReads {
   }
 
   /** The topics whose shards can be asked for schedules. */
-  #scheduled(ids: Ids): Ids {
+  #scheduled(ids: TopicIds): TopicIds {
     const whole = this.#find(ids).filter(({ homes }) => homes === undefined);
-    return idsOf(
+    return topicIdsOf(
       whole.filter((topic) => !this.#parts.places.runsEarlierRelease(shardOfPartition(topic))),
     );
   }
 
-  #find(ids: Ids): Topic[] {
+  #find(ids: TopicIds): Topic[] {
     return ids.flatMap((id) => this.#parts.model.catalog.byId(id) ?? []);
   }
 
-  #read<Read extends Name>(shard: number, name: Read, ...args: Parameters<OwnReads[Read]>) {
+  #read<Read extends Name>(shard: number, name: Read, ...args: Parameters<LocalTopicReads[Read]>) {
     return this.#parts.reads.call(shard, "read", name, args) as Promise<Result<Read>>;
   }
 
@@ -253,10 +260,10 @@ export class ShardedTopicReads implements TopicReads, AwayReads {
    * Calls `ask` for each shard with its subset of `ids`, or once for the meta shard if none of the
    * topics exist.
    */
-  #each<T>(ids: Ids, ask: (shard: number, ids: Ids) => Promise<T>): Promise<T[]> {
+  #each<T>(ids: TopicIds, ask: (shard: number, ids: TopicIds) => Promise<T>): Promise<T[]> {
     return this.#parts.routes.run({ topics: () => this.#find(ids) }, () => {
       const asked = Array.from(topicsByShard(this.#find(ids)), ([shard, own]) =>
-        ask(shard, idsOf(own)),
+        ask(shard, topicIdsOf(own)),
       );
       return Promise.all(asked.length === 0 ? [ask(META_SHARD, [])] : asked);
     });
@@ -298,20 +305,23 @@ function runsOf(topics: readonly Topic[]): Topic[][] {
 /**
  * Merges the shards' pages of dead letters. The result ends at the earliest end of an input page.
  */
-export function mergeDeadLetterPages(pages: readonly DeadPage[], query: DeadQuery): DeadPage {
+export function mergeDeadLetterPages(
+  pages: readonly DeadLetterPage[],
+  query: DeadLetterSearch,
+): DeadLetterPage {
   const placeOf = (cursor: DeadCursor) => {
     const parts = cursor.map((each) => keyU48(query.order === "oldest" ? each : keyU48Max - each));
     return { cursor, rank: parts.join("") };
   };
   const ranked = pages.map(({ items, places, next }) => {
-    const end = next === undefined ? undefined : placeOf(placeIn(next, isCursor));
+    const end = next === undefined ? undefined : placeOf(decodePageToken(next, isDeadLetterCursor));
     return { items, places: places.map(placeOf), end };
   });
   const page = mergePages(ranked, { limit: query.limit, bytesOf: answerBytes });
   return {
     items: page.items,
     places: page.places.map(({ cursor }) => cursor),
-    ...(page.end && { next: tokenOf(page.end.cursor) }),
+    ...(page.end && { next: encodePageToken(page.end.cursor) }),
     scanned: pages.reduce((sum, { scanned }) => sum + scanned, 0),
     complete: page.isFull || pages.every(({ complete }) => complete),
   };

@@ -4,7 +4,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
-import { invoker } from "../../engine/operations/operation.ts";
+import { methodInvoker } from "../../engine/operations/operation.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
 import { globalTopics, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
@@ -61,7 +61,7 @@ export class TopicCalls {
         return this.here(own, name, args);
       },
       route: (...[, namespaceId, name, args]) => {
-        return invoker(name)(
+        return methodInvoker(name)(
           must(this.routed).inNamespace(() => stillThere(namespaceId)),
           args,
         );

@@ -7,11 +7,11 @@ import type { CronosError } from "../../base/errors.ts";
 import { pushTo } from "../../base/maps.ts";
 import type { Actor } from "../../engine/auth/change-log.ts";
 import type { PublishReceipt } from "../../engine/events/events-api.ts";
-import { routedScope } from "../../engine/events/events-scope.ts";
-import type { Expectation } from "../../engine/events/expected-ids.ts";
+import { routedEventsScope } from "../../engine/events/events-scope.ts";
+import type { DuplicatePrediction } from "../../engine/events/expected-ids.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { BatchInput } from "../../engine/events/results-api.ts";
-import { applyChange } from "../../engine/library/event-change.ts";
+import { applyEventChange } from "../../engine/library/event-change.ts";
 import type { EventChange } from "../../engine/library/event-change.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
@@ -33,7 +33,7 @@ export interface ChangeOptions {
    * The duplicate status that was already reported to the client for a published event. The commit
    * checks it.
    */
-  readonly expected?: Expectation | undefined;
+  readonly expected?: DuplicatePrediction | undefined;
   /**
    * Whether an invalid change returns its error as a result instead of aborting the transaction.
    */
@@ -101,10 +101,10 @@ export function applyTopicChange(
 ): ChangeResult {
   const { namespaceId } = change;
   const { results } = model;
-  const events = routedScope(model, tx, namespaceId);
+  const events = routedEventsScope(model, tx, namespaceId);
   if (change.kind === "publish") return { receipt: events.publish(change.event, change.options) };
-  if ("selector" in change) return { count: applyChange(events, change) as number };
-  if (change.kind === "settle") applyChange(events, change);
+  if ("selector" in change) return { count: applyEventChange(events, change) as number };
+  if (change.kind === "settle") applyEventChange(events, change);
   else if (change.kind === "children") results.batches.addChildren(tx, change);
   else if (change.kind === "join") results.batches.addJoin(tx, change);
   else if (change.kind === "record") results.batches.record(tx, change.batch);

@@ -35,8 +35,8 @@ import type { TopicRow } from "../../models/events/topics/topic.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { readIdentity } from "../../engine/layout/rows.ts";
-import type { Identity } from "../../engine/layout/rows.ts";
+import { readShardIdentity } from "../../engine/layout/rows.ts";
+import type { ShardIdentity } from "../../engine/layout/rows.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { RowMover } from "../moves/row-mover.ts";
 import type { CopyProgress, CopyPiece } from "../moves/row-sender.ts";
@@ -102,7 +102,7 @@ export interface TopicCopyCalls {
    * Makes the shard keep exactly the `topics` that the meta shard has durably assigned to it. The
    * topic `moving` is left unchanged.
    */
-  keep(whose: Identity, topics: readonly TopicAssignment[], moving: number | undefined): void;
+  keep(whose: ShardIdentity, topics: readonly TopicAssignment[], moving: number | undefined): void;
 }
 
 export class TopicCopier {
@@ -162,7 +162,7 @@ export class TopicCopier {
       keep: (...[, whose, topics, moving]) => {
         // A directory of another shard or database is about to be refused, and must not be
         // modified.
-        const isMeant = isDeepStrictEqual(readIdentity(shard.tip), whose);
+        const isMeant = isDeepStrictEqual(readShardIdentity(shard.tip), whose);
         return isMeant ? this.#keep(topics, moving) : undefined;
       },
     });

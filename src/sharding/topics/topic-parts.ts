@@ -9,7 +9,7 @@ import type { Random } from "../../ports/random.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { EngineMetrics } from "../../engine/common/metrics.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
-import type { Monitors } from "../../engine/monitor/monitors.ts";
+import type { MonitorService } from "../../engine/monitor/monitors.ts";
 import type { Webhooks } from "../../engine/webhooks/webhooks.ts";
 import type { HeldTopics } from "./held-topics.ts";
 
@@ -18,7 +18,7 @@ export interface EventParts {
   readonly model: EventsModel;
   /** The local events service, which does not route to other shards. */
   readonly events: EventsService;
-  readonly monitors: Pick<Monitors, "own" | "spreadOver">;
+  readonly monitors: Pick<MonitorService, "own" | "spreadOver">;
   readonly webhooks: Pick<Webhooks, "own" | "store" | "suspend" | "resume">;
   readonly metrics: EngineMetrics;
 }

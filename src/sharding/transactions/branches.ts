@@ -5,7 +5,7 @@
 import type { LinkService } from "../../cluster/links.ts";
 import type { Key } from "../../base/key.ts";
 import { createPerShard } from "../../cluster/links.ts";
-import { namespaceIn } from "../../engine/keys/assumed-namespace.ts";
+import { assumedNamespaceIn } from "../../engine/keys/assumed-namespace.ts";
 import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
@@ -199,7 +199,7 @@ async function operate(
 function assume({ session }: Branch, namespaces: readonly AssumedNamespace[]): void {
   if (session.transaction === undefined) throw abortedError(reasonProcessDown);
   session.transaction.atCommit((tx) => {
-    const isTrue = namespaces.every(({ name, id }) => namespaceIn(tx, name).id === id);
+    const isTrue = namespaces.every(({ name, id }) => assumedNamespaceIn(tx, name).id === id);
     if (!isTrue) throw abortedError(reasonNamespacesChanged);
   });
 }

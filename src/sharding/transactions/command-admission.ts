@@ -19,7 +19,7 @@ import {
   abortedError,
 } from "../links/own-shard.ts";
 import type { LocalShard } from "../links/own-shard.ts";
-import type { Placement } from "../../engine/layout/placement.ts";
+import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The keys and ordered map entries that a command uses. */
 export interface KeyAccess {
@@ -59,7 +59,7 @@ export interface AdmissionState extends Pick<BeginRequest, "id" | "version"> {
   /** The source shards whose ordered maps had not arrived when the snapshot was taken. */
   awaited: readonly number[];
   /** The slot map at the time the lock was granted. */
-  placement: Placement | undefined;
+  placement: ShardPlacement | undefined;
 }
 
 export class CommandAdmission {
@@ -81,7 +81,7 @@ export class CommandAdmission {
   }
 
   /** This shard's number, and the slot map that the branch uses. */
-  get routing(): { readonly own: number; readonly map: Placement } {
+  get routing(): { readonly own: number; readonly map: ShardPlacement } {
     const open = this.#open;
     const { routes, links } = this.#host;
     return { own: links.own, map: (open?.lock && open.placement) ?? routes.map };

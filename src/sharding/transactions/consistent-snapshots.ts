@@ -14,7 +14,7 @@ import { must } from "../../base/assert.ts";
 import { pushTo } from "../../base/maps.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { decisionKind, preparedKind } from "../../engine/layout/rows.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { isInternalError } from "../../shard/operation.ts";
@@ -129,7 +129,7 @@ export class ConsistentSnapshots {
       const take = async (shard: number): Promise<void> => {
         taken.set(shard, await this.#service.call(shard, "take", round, ids, delayMs));
       };
-      await allEnded(shards.map((shard) => take(shard).catch(noShards)));
+      await allSettledOrThrow(shards.map((shard) => take(shard).catch(noShards)));
       for (const shard of shards) this.#service.tell(shard, "resume");
       if (clock.monotonic() - start < USABLE_PART * delayMs) return taken;
     }
@@ -143,12 +143,12 @@ export class ConsistentSnapshots {
     const asked = Array.from(byDecider, ([decider, ids]) => {
       return this.#service.call(decider, "committed", round, ids);
     });
-    const committed = new Set((await allEnded(asked)).flat());
+    const committed = new Set((await allSettledOrThrow(asked)).flat());
     const added = Array.from(taken, async ([shard, inDoubt]) => {
       const ids = inDoubt.flatMap(([id]) => (committed.has(id) ? id : []));
       if (ids.length > 0) await this.#service.call(shard, "add", round, ids);
     });
-    await allEnded(added);
+    await allSettledOrThrow(added);
     return [...taken.keys()];
   }
 

@@ -16,9 +16,9 @@ import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { StoredKeyRangeSet } from "../../shard/turns.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import type { AssumedNamespace } from "../../engine/keys/assumed-namespace.ts";
-import type { Session, Transactions } from "../../engine/sessions/session.ts";
+import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Branch } from "./branch.ts";
 import type { BeginRequest, CommitResult } from "./branch-messages.ts";
 import type { BranchCalls, Branches } from "./branches.ts";
@@ -36,7 +36,7 @@ import {
   abortedError,
 } from "../links/own-shard.ts";
 import type { LocalShard } from "../links/own-shard.ts";
-import type { Placement } from "../../engine/layout/placement.ts";
+import type { ShardPlacement } from "../../engine/layout/placement.ts";
 import { TrialRunner } from "./prepared-writes.ts";
 
 const trials = new TrialRunner();
@@ -63,7 +63,7 @@ export interface ShardKeyAccess {
 }
 
 export interface LockOptions extends Pick<BeginRequest, "purpose"> {
-  readonly map: Placement;
+  readonly map: ShardPlacement;
   /**
    * Whether to block all other writes on the meta shard and the `claimed` shards, as BEGIN
    * EXCLUSIVE does.
@@ -78,7 +78,7 @@ export interface LockOptions extends Pick<BeginRequest, "purpose"> {
   readonly names?: ReadonlyMap<number, StoredKeyRangeSet>;
 }
 
-export class Coordinator implements Transactions {
+export class Coordinator implements TransactionControl {
   /** The coordinator's id within this process. */
   readonly client: number;
   /** The client's branch on the local shard. */
@@ -108,7 +108,7 @@ export class Coordinator implements Transactions {
   }
 
   /** The slot map with which the open transaction began, or else the current slot map. */
-  get map(): Placement {
+  get map(): ShardPlacement {
     return this.#open?.map ?? this.#host.routes.map;
   }
 
@@ -296,7 +296,7 @@ export class Coordinator implements Transactions {
       this.use(shard, false);
       await open.releaseReader(shard);
     };
-    await allEnded([...open.used].filter((shard) => !writers.has(shard)).map(end));
+    await allSettledOrThrow([...open.used].filter((shard) => !writers.has(shard)).map(end));
   }
 
   /** The newest state of the shard of this process. */
@@ -390,7 +390,7 @@ export class Coordinator implements Transactions {
     this.#reached.clear();
   }
 
-  #start(map: Placement, isLocked: boolean): CrossShardTransaction {
+  #start(map: ShardPlacement, isLocked: boolean): CrossShardTransaction {
     this.rollback();
     this.#open = new CrossShardTransaction(this.#host, {
       id: this.#host.newId(),

@@ -21,12 +21,12 @@ import { shardDownError } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { isInternalError } from "../../shard/operation.ts";
-import { allEnded } from "../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import type { BeginRequest, ClaimedStamp, CommitResult } from "./branch-messages.ts";
 import type { BranchCalls, Branches } from "./branches.ts";
 import { unknownToAborted, abortedError } from "../links/own-shard.ts";
 import type { LocalShard } from "../links/own-shard.ts";
-import type { Placement } from "../../engine/layout/placement.ts";
+import type { ShardPlacement } from "../../engine/layout/placement.ts";
 
 /** The minimum interval between keep-alive messages to the shards of an active transaction. */
 const KEEP_ALIVE_MS = 250;
@@ -49,7 +49,7 @@ interface TransactionOptions extends Pick<CrossShardTransaction, "id" | "map" | 
 
 export class CrossShardTransaction {
   readonly id: string;
-  readonly map: Placement;
+  readonly map: ShardPlacement;
   /** Whether the transaction took its locks when it began. */
   readonly isLocked: boolean;
   /** The shards with an open branch, each with the link on which the branch began. */
@@ -214,7 +214,7 @@ export class CrossShardTransaction {
       const needsNoWait = this.isLocked || shard === shards.at(-1);
       if (!needsNoWait && !(await this.#holdsLocks(shard, prepared))) break;
     }
-    await allEnded(prepares);
+    await allSettledOrThrow(prepares);
     if (this.#isAbandoned) throw abortedError("its client has disconnected");
     if (!this.isIntact(decider)) throw abortedError(`shard ${decider} was not running`);
     assert(preparedCount === shards.length, "All shards must be prepared before the decision");

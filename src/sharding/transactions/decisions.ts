@@ -10,7 +10,7 @@ import { must } from "../../base/assert.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LocalShard } from "../links/own-shard.ts";
-import { decisionKind, noBytes, rowsOf } from "../../engine/layout/rows.ts";
+import { decisionKind, noBytes, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 const SWEEP_MS = 1_000;
 const SWEEP_ROWS = 2_000;
@@ -72,7 +72,7 @@ export class CommitDecisions {
   async #forget(): Promise<void> {
     const { shard, routes } = this.#own;
     for (;;) {
-      const ids = rowsOf(shard.current, decisionKind, SWEEP_ROWS).map(([id]) => id);
+      const ids = rowsWithPrefix(shard.current, decisionKind, SWEEP_ROWS).map(([id]) => id);
       if (ids.length === 0) break;
       const asked = routes.map.shards.map((each) => this.#service.call(each, "prepared"));
       const needed = new Set((await Promise.all(asked)).flat());
@@ -82,6 +82,6 @@ export class CommitDecisions {
       if (ids.length < SWEEP_ROWS || needed.has(must(ids[0]))) break;
     }
     this.#isSweeping = false;
-    if (rowsOf(shard.tip, decisionKind, 1).length > 0) this.#sweepSoon();
+    if (rowsWithPrefix(shard.tip, decisionKind, 1).length > 0) this.#sweepSoon();
   }
 }

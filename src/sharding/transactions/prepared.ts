@@ -25,7 +25,7 @@ import {
   TrialRunner,
 } from "./prepared-writes.ts";
 import { RowFootprint } from "./row-footprint.ts";
-import { preparedKind, rowsOf } from "../../engine/layout/rows.ts";
+import { preparedKind, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 const OUTCOME_TIMEOUT_MS = 5_000;
 
@@ -83,7 +83,7 @@ export class PreparedTransactions {
     this.finishers = { ...finishers };
     this.#own = own;
     this.#decisions = decisions;
-    for (const [id, row] of rowsOf(own.shard.tip, preparedKind)) {
+    for (const [id, row] of rowsWithPrefix(own.shard.tip, preparedKind)) {
       const { decider, lock, held } = readPreparedHeader(row);
       const locked = { lock: own.locks.take(lock), footprint: new RowFootprint(held) };
       this.#remember({ id, decider, coordinator: undefined, ...locked }, held ? [onRecovered] : []);

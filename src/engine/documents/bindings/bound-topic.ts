@@ -16,9 +16,9 @@ import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { RareWarnings } from "../../common/rare-warnings.ts";
-import { BoundMember } from "../../events/binding-runner.ts";
-import type { BoundMemberOptions } from "../../events/binding-runner.ts";
+import { ThrottledWarnings } from "../../common/rare-warnings.ts";
+import { BindingMember } from "../../events/binding-runner.ts";
+import type { BindingMemberOptions } from "../../events/binding-runner.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { Documents } from "../documents.ts";
@@ -44,7 +44,7 @@ const PAUSE_MS = 1000;
  */
 const QUOTA_PAUSE_MS = 100;
 
-export interface BoundTopicOptions extends Omit<BoundMemberOptions, "credits" | "handlers"> {
+export interface BoundTopicOptions extends Omit<BindingMemberOptions, "credits" | "handlers"> {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly session: Session;
@@ -57,7 +57,7 @@ export interface BoundTopicOptions extends Omit<BoundMemberOptions, "credits" | 
 /** Runs one binding on one topic. */
 export class BoundTopic {
   readonly #options: BoundTopicOptions;
-  readonly #member: BoundMember;
+  readonly #member: BindingMember;
   readonly #waiting = new Fifo<Delivery>();
   #running: Promise<void> | undefined;
   #isRunning = false;
@@ -71,12 +71,12 @@ export class BoundTopic {
    * transaction.
    */
   readonly #written = new Set<Delivery>();
-  readonly #warnings: RareWarnings;
+  readonly #warnings: ThrottledWarnings;
 
   constructor(options: BoundTopicOptions) {
     this.#options = options;
-    this.#warnings = new RareWarnings(options);
-    this.#member = new BoundMember({ ...options, credits: CREDITS, handlers: 1 }, this);
+    this.#warnings = new ThrottledWarnings(options);
+    this.#member = new BindingMember({ ...options, credits: CREDITS, handlers: 1 }, this);
   }
 
   /**

@@ -21,7 +21,7 @@ import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Users } from "../../auth/users.ts";
-import { shownName } from "../../auth/binary.ts";
+import { fromBinaryString } from "../../auth/binary.ts";
 import { BindingRunner } from "../../events/binding-runner.ts";
 import { documentBindingGroup } from "../../events/bound-groups.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
@@ -157,7 +157,7 @@ export class DocumentBindings {
       bucket: target.bucket,
       namespace: this.#parts.namespaceName(target.namespaceId),
       ...update,
-      user: user && shownName(user),
+      user: user && fromBinaryString(user),
       status: refusal === undefined ? "running" : `stopped: ${refusal}`,
     };
   }

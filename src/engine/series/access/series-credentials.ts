@@ -6,7 +6,7 @@
  *   Authorization: Token name:password
  *   Authorization: Token key, Bearer key       an API key (series-keys.ts)
  */
-import { binary } from "../../auth/binary.ts";
+import { toBinaryString } from "../../auth/binary.ts";
 import { loginTokenIn, userOfToken } from "../../auth/login-header.ts";
 
 /**
@@ -27,7 +27,7 @@ export function seriesCredentials(
   const name = parameters.get("u") ?? "";
   const password = parameters.get("p") ?? "";
   if (name !== "" && password !== "") {
-    return { kind: "password", name: binary(name), password: binary(password) };
+    return { kind: "password", name: toBinaryString(name), password: toBinaryString(password) };
   }
   if (header === undefined) return { kind: "none" };
   const token = loginTokenIn(header);

@@ -14,15 +14,15 @@
  */
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
-import type { AccessState, SeriesPrivilege, SeriesRights } from "../../auth/access.ts";
-import { newUser, ruleSetsOf } from "../../auth/access.ts";
-import { binary, shownName } from "../../auth/binary.ts";
-import { named } from "../../auth/rules.ts";
-import type { NamedPassword } from "../../auth/rules.ts";
+import type { AccessState, SeriesPrivilege, SeriesPermissions } from "../../auth/access.ts";
+import { newUserState, ruleSetsOf } from "../../auth/access.ts";
+import { toBinaryString, fromBinaryString } from "../../auth/binary.ts";
+import { suppliedPassword } from "../../auth/rules.ts";
+import type { SuppliedPassword } from "../../auth/rules.ts";
 import { defaultUser } from "../../auth/users.ts";
 import type { Users } from "../../auth/users.ts";
 
-const noRights: SeriesRights = Object.freeze({ isAdmin: false, databases: {} });
+const noRights: SeriesPermissions = Object.freeze({ isAdmin: false, databases: {} });
 
 export interface Grant {
   readonly user: string;
@@ -43,13 +43,15 @@ export class SeriesUsers {
   list(): readonly { readonly name: string; readonly isAdmin: boolean }[] {
     return this.#users.all.flatMap(({ name, access }) => {
       const { series } = access.state;
-      return series === undefined ? [] : [{ name: shownName(name), isAdmin: series.isAdmin }];
+      return series === undefined
+        ? []
+        : [{ name: fromBinaryString(name), isAdmin: series.isAdmin }];
     });
   }
 
   /** Lists a user's grants, ordered by database. Throws if the user does not exist. */
   grants(user: string): readonly (readonly [database: string, privilege: string])[] {
-    const state = this.#users.find(binary(user))?.access.state;
+    const state = this.#users.find(toBinaryString(user))?.access.state;
     if (state === undefined) throw userNotFound();
     const { databases } = state.series ?? noRights;
     return this.#catalog.databases
@@ -70,33 +72,33 @@ export class SeriesUsers {
     readonly isAdmin: boolean;
   }): Promise<void> {
     const { name, password, isAdmin } = user;
-    const given = named(binary(password));
+    const given = suppliedPassword(toBinaryString(password));
     const hash = given.sha256;
     const change = (before: AccessState | undefined): AccessState => {
       if (name === "") throw seriesError("INVALID_ARGUMENT", "username required");
       if (before === undefined) {
-        return { ...newUser, isOn: true, passwords: [hash], series: { ...noRights, isAdmin } };
+        return { ...newUserState, isOn: true, passwords: [hash], series: { ...noRights, isAdmin } };
       }
       if (before.series?.isAdmin === isAdmin && before.passwords.includes(hash)) return before;
       throw seriesError("ALREADY_EXISTS", "user already exists");
     };
-    return this.#users.update(binary(name), change, [given]);
+    return this.#users.update(toBinaryString(name), change, [given]);
   }
 
   async drop(name: string): Promise<void> {
-    const state = this.#users.find(binary(name))?.access.state;
+    const state = this.#users.find(toBinaryString(name))?.access.state;
     if (state === undefined) throw userNotFound();
     // The default user is left to delete(), which rejects it with a more specific error.
     if (name !== defaultUser && hasOtherRules(state)) {
       throw otherRules(`remove it with ACL DELUSER ${name}`);
     }
-    const count = await this.#users.delete([binary(name)]);
+    const count = await this.#users.delete([toBinaryString(name)]);
     if (count === 0) throw userNotFound();
   }
 
   /** Refuses users with ACL rules, because their password gives access to more than time series. */
   setPassword(name: string, password: string): Promise<void> {
-    const given = named(binary(password));
+    const given = suppliedPassword(toBinaryString(password));
     const change = (before: AccessState): AccessState => {
       if (hasOtherRules(before)) {
         throw otherRules(`set its password with ACL SETUSER ${name}`);
@@ -136,19 +138,19 @@ export class SeriesUsers {
   #change(
     name: string,
     change: (before: AccessState) => AccessState,
-    passwords?: readonly NamedPassword[],
+    passwords?: readonly SuppliedPassword[],
   ): Promise<void> {
     const changeKnown = (before: AccessState | undefined): AccessState => {
       if (before === undefined) throw userNotFound();
       return change(before);
     };
-    return this.#users.update(binary(name), changeKnown, passwords);
+    return this.#users.update(toBinaryString(name), changeKnown, passwords);
   }
 }
 
 function withRights(
   state: AccessState,
-  change: (before: SeriesRights) => SeriesRights,
+  change: (before: SeriesPermissions) => SeriesPermissions,
 ): AccessState {
   return { ...state, series: change(state.series ?? noRights) };
 }

@@ -20,7 +20,7 @@ import { sleep } from "../../../ports/sleep.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { InOrder } from "../../common/in-order.ts";
+import { SerialQueue } from "../../common/in-order.ts";
 import type { Delivery } from "./point-calls.ts";
 
 const ROUND_BYTES = 512 * 1024;
@@ -55,7 +55,7 @@ export class Outbox {
   #place = 0;
   #waiters: Waiter[] = [];
   /** Serializes delivery rounds and the jobs of inTurn(). */
-  readonly #turns = new InOrder();
+  readonly #turns = new SerialQueue();
   #isPlanned = false;
   #closed: CronosError | undefined;
 

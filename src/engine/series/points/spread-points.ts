@@ -22,9 +22,9 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { allEnded } from "../../common/all-ended.ts";
-import { InOrder } from "../../common/in-order.ts";
-import { mapIn, pointsMapKey } from "../../layout/rows.ts";
+import { allSettledOrThrow } from "../../common/all-ended.ts";
+import { SerialQueue } from "../../common/in-order.ts";
+import { decodeSlotMap, pointsMapKey } from "../../layout/rows.ts";
 import type { EmptySeries, PointsDelete, PointStore } from "./point-store.ts";
 import { askOwners, storedOf } from "./point-views.ts";
 import type { PointViews, SinglePoints } from "./point-views.ts";
@@ -50,7 +50,7 @@ export class SpreadPoints implements PointStore {
    * Serializes deletes and the copy steps of a move, so that a copy cannot restore points deleted
    * after it read them.
    */
-  readonly alone = new InOrder();
+  readonly alone = new SerialQueue();
   /**
    * Copies moving series ahead of schedule. The PointMover sets this function, and it must be
    * called within `alone`.
@@ -75,10 +75,12 @@ export class SpreadPoints implements PointStore {
     this.#shard = shard;
     this.#own = own;
     this.#clock = clock;
-    this.#map = mapIn(shard.tip.get(pointsMapKey));
+    this.#map = decodeSlotMap(shard.tip.get(pointsMapKey));
     this.outbox = new Outbox(shard, clock);
     this.#linked = new Promise((resolve) => (this.#link = resolve));
-    shard.attach({ rebuild: (view: ReadView) => (this.#map = mapIn(view.get(pointsMapKey))) });
+    shard.attach({
+      rebuild: (view: ReadView) => (this.#map = decodeSlotMap(view.get(pointsMapKey))),
+    });
   }
 
   get map(): SlotMap {
@@ -284,7 +286,7 @@ export class SpreadPoints implements PointStore {
     const calls = Array.from(parts, async ([shard, own]) => {
       this.#heard(shard, await service.call(shard, "apply", own, end));
     });
-    await allEnded(calls);
+    await allSettledOrThrow(calls);
   }
 
   #askRefusers(): Promise<void> | undefined {

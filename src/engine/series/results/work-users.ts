@@ -5,7 +5,7 @@
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { shownName } from "../../auth/binary.ts";
+import { fromBinaryString } from "../../auth/binary.ts";
 import { requirementsOf } from "../access/series-privileges.ts";
 import type { Requirement } from "../access/series-privileges.ts";
 import type { SeriesModels } from "../state/series-models.ts";
@@ -73,7 +73,7 @@ export class WorkUsers {
     const user = this.#userOf(kind, place);
     const refusal = this.refusal(kind, place);
     return {
-      user: user === undefined ? undefined : shownName(user),
+      user: user === undefined ? undefined : fromBinaryString(user),
       status: refusal === undefined ? "running" : `stopped: ${refusal}`,
     };
   }

@@ -9,7 +9,7 @@
  */
 import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { Defined } from "../../../models/series/catalog/definitions.ts";
-import { InOrder } from "../../common/in-order.ts";
+import { SerialQueue } from "../../common/in-order.ts";
 import { queryStoppedError } from "./continuous-runner.ts";
 import type { ContinuousContent } from "../state/definition-contents.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
@@ -118,7 +118,7 @@ class CopyingQuery extends FeedConsumer<ContinuousContent> {
   readonly #plan: CopyPlan;
   readonly #ended: Promise<void>;
   /** Serializes copies, so that a point's newer value is always written last. */
-  readonly #copies = new InOrder();
+  readonly #copies = new SerialQueue();
 
   constructor(options: ContinuousCopierOptions, query: Query) {
     const plan = options.plan(query.content.text);

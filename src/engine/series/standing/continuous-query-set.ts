@@ -7,7 +7,7 @@ import type { ErrorKind } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Defined } from "../../../models/series/catalog/definitions.ts";
-import { InOrder } from "../../common/in-order.ts";
+import { SerialQueue } from "../../common/in-order.ts";
 import type { ContinuousPlan } from "./continuous-plan.ts";
 import type { ContinuousContent } from "../state/definition-contents.ts";
 import type { LagWarnings } from "../results/standing-report.ts";
@@ -54,7 +54,7 @@ export class ContinuousQuerySet {
   /** The cached list of queries, which every write needs. */
   #cached: { readonly version: number; readonly queries: readonly Row[] } | undefined;
   /** Serializes all runs. */
-  readonly #queue = new InOrder();
+  readonly #queue = new SerialQueue();
   #isClosed = false;
 
   constructor(options: ContinuousRunnerOptions) {

@@ -8,7 +8,7 @@ import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { Defined } from "../../../models/series/catalog/definitions.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { BindingRunner, BoundMember } from "../../events/binding-runner.ts";
+import { BindingRunner, BindingMember } from "../../events/binding-runner.ts";
 import { bindingGroup } from "../../events/bound-groups.ts";
 import { bindingLine } from "./binding-point.ts";
 import type { BindingSpec } from "./binding-point.ts";
@@ -104,7 +104,7 @@ class BoundTopic {
   problem: string | undefined;
   readonly #plan: BindingPlan;
   readonly #times: PointTimes;
-  #member: BoundMember;
+  #member: BindingMember;
   /** Set while the database is full. The binding has left its group, so events stay queued. */
   #roomTimer: Timer | undefined;
   #hasEnded = false;
@@ -118,14 +118,14 @@ class BoundTopic {
     this.#member = this.#join();
   }
 
-  #join(): BoundMember {
+  #join(): BindingMember {
     const { model } = this.#options;
     const { topic } = this.#plan;
     const group = bindingGroup(this.binding.databaseId, this.binding.name);
     const warn = (message: string): void => this.#warn(message);
     // Every event is settled immediately, so all delivered events can be handled concurrently.
     const flow = { credits: CREDITS, handlers: CREDITS };
-    return new BoundMember({ model, topic, group, warn, ...flow }, this);
+    return new BindingMember({ model, topic, group, warn, ...flow }, this);
   }
 
   #warn(message: string): void {

@@ -11,7 +11,7 @@ import type { RetentionPolicy } from "../../../models/series/catalog/retention-p
 import { HOUR_NS_BIG, MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { InOrder } from "../../common/in-order.ts";
+import { SerialQueue } from "../../common/in-order.ts";
 import { dropWindow, policyNow } from "./drop-window.ts";
 import type { DoomedWindow } from "./drop-window.ts";
 import type { SeriesModels } from "../state/series-models.ts";
@@ -33,7 +33,7 @@ export interface RetentionKeeperOptions {
 export class RetentionKeeper {
   readonly #options: RetentionKeeperOptions;
   #timer: Timer | undefined;
-  readonly #queue = new InOrder();
+  readonly #queue = new SerialQueue();
   #isClosed = false;
 
   /** Schedules the first check. */

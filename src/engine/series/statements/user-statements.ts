@@ -2,8 +2,8 @@
 import type { Statement, StatementOf } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
-import type { ChangeLog } from "../../auth/change-log.ts";
-import { binary } from "../../auth/binary.ts";
+import type { AuditLog } from "../../auth/change-log.ts";
+import { toBinaryString } from "../../auth/binary.ts";
 import type { SeriesKeys } from "../access/series-keys.ts";
 import type { SeriesUsers } from "../access/series-users.ts";
 import type { QueryAsker } from "../results/query-asker.ts";
@@ -38,7 +38,7 @@ export interface ManagedAccess {
   readonly users: SeriesUsers;
   readonly keys: SeriesKeys;
   /** The audit log. If omitted, changes are not audited. */
-  readonly changes?: ChangeLog;
+  readonly changes?: AuditLog;
 }
 
 const operations: Partial<Readonly<Record<Managing["kind"], string>>> = {
@@ -62,7 +62,7 @@ export async function noteManaged(
   const operation = operations[statement.kind];
   if (operation === undefined || asker?.label === undefined) return;
   const detail = printStatement(statement);
-  await changes?.note({ name: binary(asker.label) }, { operation, detail });
+  await changes?.note({ name: toBinaryString(asker.label) }, { operation, detail });
 }
 
 /**

@@ -6,8 +6,8 @@ import {
   argumentsOfCall,
   documentOperations,
 } from "../../../engine/operations/document-operations.ts";
-import { gate } from "../../../engine/operations/gate.ts";
-import type { Caller } from "../../../engine/operations/gate.ts";
+import { authorizeOperation } from "../../../engine/operations/gate.ts";
+import type { OperationCaller } from "../../../engine/operations/gate.ts";
 
 /** Returns a client's BSON document as a Buffer. Throws INVALID_ARGUMENT if it is malformed. */
 export function checkedArguments(given: Uint8Array | string): Buffer {
@@ -20,7 +20,7 @@ export function checkedArguments(given: Uint8Array | string): Buffer {
 /**
  * Throws PERMISSION_DENIED unless the caller may use every bucket that the query reads or writes.
  */
-export function gateRead(caller: Caller, call: ReadingCall): void {
+export function gateRead(caller: OperationCaller, call: ReadingCall): void {
   const { bucket, operation } = call;
-  gate({ ...caller, bucket }, documentOperations[operation], argumentsOfCall(call));
+  authorizeOperation({ ...caller, bucket }, documentOperations[operation], argumentsOfCall(call));
 }

@@ -6,7 +6,7 @@
 import type { Metadata, ServiceDefinition } from "@grpc/grpc-js";
 import { isBytes } from "../../../base/any-realm.ts";
 import type { Account } from "../../../engine/auth/users.ts";
-import type { Limits, Sender } from "../../../engine/limits/limits.ts";
+import type { Limits, RequestSender } from "../../../engine/limits/limits.ts";
 import { ConnectionSlot } from "../../../engine/limits/connection-slot.ts";
 import { FieldReader } from "../../../models/events/messages/field-reader.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
@@ -44,7 +44,7 @@ export interface LimitedCall {
 
 /** Details of a request that only its handler knows. */
 export interface RequestFacts {
-  readonly sender?: Sender;
+  readonly sender?: RequestSender;
   readonly events?: number;
   readonly batch?: object | undefined;
 }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { namedOperations } from "../../../engine/operations/event-operations.ts";
+import { eventOperationsByAclName } from "../../../engine/operations/event-operations.ts";
 import { categoriesOf } from "../../resp/categories.ts";
 import { commandTable } from "../../resp/commands.ts";
 import { asCommand } from "../../resp/subcommands.ts";
@@ -9,7 +9,7 @@ import { dataOperations } from "./data-operations.ts";
 test("dataOperations: each names a RESP command, with its categories and write flag", () => {
   for (const [name, { operation }] of dataOperations) {
     const { command, categories } = operation.rule;
-    if (namedOperations.has(command)) continue;
+    if (eventOperationsByAclName.has(command)) continue;
     const [word = "", second] = command.split("|");
     const found = commandTable.find(Buffer.from(word));
     assert.ok(found !== undefined, name);

@@ -4,8 +4,8 @@
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
-import { homeNamespace, usableNames } from "../../../engine/auth/namespace-access.ts";
-import type { NamesBelow } from "../../../engine/auth/namespace-access.ts";
+import { homeNamespace, permittedNamespaces } from "../../../engine/auth/namespace-access.ts";
+import type { ListDescendantNamespaces } from "../../../engine/auth/namespace-access.ts";
 import type { Account, Users } from "../../../engine/auth/users.ts";
 import type { DocumentSource } from "../../../engine/documents/library/document-source.ts";
 import { callNames } from "../../../engine/documents/library/run-call.ts";
@@ -16,20 +16,25 @@ import type { NamespacesApi } from "../../../engine/keys/namespaces-api.ts";
 import type { ZMapApi } from "../../../engine/keys/zmap-api.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import type { Namespace } from "../../../engine/library/database-api.ts";
-import { refusalIn } from "../../../engine/operations/check-calls.ts";
+import { argumentsError } from "../../../engine/operations/check-calls.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { plainEventOperations } from "../../../engine/operations/event-operations.ts";
-import { gate } from "../../../engine/operations/gate.ts";
-import type { Caller } from "../../../engine/operations/gate.ts";
+import { authorizeOperation } from "../../../engine/operations/gate.ts";
+import type { OperationCaller } from "../../../engine/operations/gate.ts";
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
 import {
   keyOperations,
   mapScopeOperations,
   namespaceOperations,
 } from "../../../engine/operations/key-operations.ts";
-import { notedEvents } from "../../../engine/operations/noted-events.ts";
-import { flatten, invoker } from "../../../engine/operations/operation.ts";
-import type { Arguments, Operation, Run, Table } from "../../../engine/operations/operation.ts";
+import { auditedEvents } from "../../../engine/operations/noted-events.ts";
+import { flattenOperations, methodInvoker } from "../../../engine/operations/operation.ts";
+import type {
+  OperationArguments,
+  Operation,
+  OperationRunner,
+  OperationTable,
+} from "../../../engine/operations/operation.ts";
 import { keyTypeNames } from "../../../models/keys/key-types.ts";
 import { selectedFrom } from "../../../models/zmap/scan.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
@@ -50,10 +55,10 @@ export interface DataDatabase {
    * Returns the namespaces API. `check` runs with the namespaces that exist when an operation
    * executes, and throws PERMISSION_DENIED.
    */
-  namespacesFor?(check: (namesBelow: NamesBelow) => void): NamespacesApi;
+  namespacesFor?(check: (namesBelow: ListDescendantNamespaces) => void): NamespacesApi;
 }
 
-export interface DataCaller extends Caller {
+export interface DataCaller extends OperationCaller {
   readonly database: DataDatabase;
   readonly itemsMax: number | undefined;
   /** Aborts a blocking operation when its client disconnects or the server stops. */
@@ -66,12 +71,17 @@ export interface DataOperation {
   run(caller: DataCaller, values: readonly DataValue[]): Promise<unknown>;
 }
 
-type ApiOf = (caller: DataCaller, operation: Operation, args: Arguments) => object;
+type ApiOf = (caller: DataCaller, operation: Operation, args: OperationArguments) => object;
 
 const keysOf = ({ database, namespace }: DataCaller) => database.namespace(namespace).keys;
 const mapOf = ({ database, namespace }: DataCaller) => database.namespace(namespace).zmap;
-const treeOf = (caller: DataCaller, operation: Operation, args: Arguments): NamespacesApi => {
-  const check = (namesBelow: NamesBelow) => gate({ ...caller, namesBelow }, operation, args);
+const treeOf = (
+  caller: DataCaller,
+  operation: Operation,
+  args: OperationArguments,
+): NamespacesApi => {
+  const check = (namesBelow: ListDescendantNamespaces) =>
+    authorizeOperation({ ...caller, namesBelow }, operation, args);
   const tree = caller.database.namespacesFor?.(check);
   if (tree !== undefined) return tree;
   throw new CronosError("INVALID_ARGUMENT", "Namespaces cannot be used in a transaction");
@@ -83,11 +93,11 @@ const eventsOf = ({ database, account, namespace }: DataCaller): EventsApi => {
   if (account === undefined || changes === undefined) return events;
   // Lists are limited to the topics that the user may read.
   const shown = guardedEvents(events, { account, namespace });
-  return notedEvents(shown, { changes, actor: account, namespace });
+  return auditedEvents(shown, { changes, actor: account, namespace });
 };
 
 /** Operations that do more than call the library's function. */
-const special: Readonly<Record<string, Run<DataCaller>>> = {
+const special: Readonly<Record<string, OperationRunner<DataCaller>>> = {
   "keys.scan": scan,
   ...waitsFor("list"),
   ...waitsFor("sorted"),
@@ -99,12 +109,12 @@ const special: Readonly<Record<string, Run<DataCaller>>> = {
   "namespaces.list": async (caller, args) => {
     const [path] = args as readonly [string?];
     const names = await treeOf(caller, namespaceOperations.list, args).list(path);
-    return usableNames(names, path, caller.account?.access);
+    return permittedNamespaces(names, path, caller.account?.access);
   },
 };
 
 /** take() never waits here: it could remove an element for a client that has just given up. */
-function waitsFor(type: "list" | "sorted"): Record<string, Run<DataCaller>> {
+function waitsFor(type: "list" | "sorted"): Record<string, OperationRunner<DataCaller>> {
   return {
     [`keys.${type}.take`]: (caller, args) => {
       const [key] = args as Parameters<ListScope["take"]>;
@@ -117,13 +127,13 @@ function waitsFor(type: "list" | "sorted"): Record<string, Run<DataCaller>> {
   };
 }
 
-function served(prefix: string, table: Table, apiOf: ApiOf): [string, DataOperation][] {
-  return flatten(table).map(([member, operation]) => {
+function served(prefix: string, table: OperationTable, apiOf: ApiOf): [string, DataOperation][] {
+  return flattenOperations(table).map(([member, operation]) => {
     const name = `${prefix}.${member}`;
-    const call = invoker(member);
+    const call = methodInvoker(member);
     const run: DataOperation["run"] = async (caller, args) => {
-      gate(caller, operation, args);
-      const refusal = refusalIn(operation, args, { name, itemsMax: caller.itemsMax });
+      authorizeOperation(caller, operation, args);
+      const refusal = argumentsError(operation, args, { name, itemsMax: caller.itemsMax });
       if (refusal !== undefined) throw refusal;
       return special[name]?.(caller, args) ?? call(apiOf(caller, operation, args), args);
     };
@@ -136,7 +146,7 @@ const onBuckets = callNames.map((call): [string, DataOperation] => {
   const name = `bucket.${call}`;
   const operation = documentOperations[call];
   const run: DataOperation["run"] = async (caller, values) => {
-    gate({ ...caller, bucket: String(values[0] ?? "") }, operation);
+    authorizeOperation({ ...caller, bucket: String(values[0] ?? "") }, operation);
     const given = new DataArguments(name, values);
     const bucket = given.text(0);
     const args = checkedArguments(given.bytes(1));
@@ -169,7 +179,7 @@ export function namespaceOf(
 }
 
 /** Returns { keys, isEnd }; the caller continues after the last key. */
-async function scan(caller: DataCaller, args: Arguments): Promise<DataValue> {
+async function scan(caller: DataCaller, args: OperationArguments): Promise<DataValue> {
   const given = new DataArguments("keys.scan", args as readonly DataValue[]);
   const type = args[1] === undefined ? {} : { type: given.word(1, keyTypeNames) };
   const found: Buffer[] = [];
@@ -181,7 +191,7 @@ async function scan(caller: DataCaller, args: Arguments): Promise<DataValue> {
 }
 
 /** Resolves a key selector, considering only the keys that the user may read. */
-async function selectedKey(caller: DataCaller, args: Arguments): Promise<DataValue> {
+async function selectedKey(caller: DataCaller, args: OperationArguments): Promise<DataValue> {
   const [bytes, selector] = args as Parameters<ZMapApi["key"]>;
   const api = mapOf(caller);
   const access = caller.account?.access;

@@ -7,7 +7,7 @@ import type {
 } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
 import { invalidArgument } from "../../../base/invalid-argument.ts";
-import { gate } from "../../../engine/operations/gate.ts";
+import { authorizeOperation } from "../../../engine/operations/gate.ts";
 import { mapOperations } from "../../../engine/operations/key-operations.ts";
 import { sameBytes } from "../../../shard/read-refresh.ts";
 import type { DataValue } from "../messages/data-values.ts";
@@ -82,9 +82,9 @@ function watchHandler(
     try {
       const account = callerOf(engine, call);
       namespace = namespaceOf(call.request, account);
-      gate({ account, namespace }, mapOperations.watch, [key]);
+      authorizeOperation({ account, namespace }, mapOperations.watch, [key]);
       // Comparing with a known value reveals the value, so it requires read permission.
-      if (known !== null) gate({ account, namespace }, mapOperations.get, [key]);
+      if (known !== null) authorizeOperation({ account, namespace }, mapOperations.get, [key]);
     } catch (thrown) {
       callback(statusOf(thrown));
       return;

@@ -6,7 +6,7 @@ import type {
   ReadingCall,
 } from "../../../engine/documents/library/document-source.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { gate } from "../../../engine/operations/gate.ts";
+import { authorizeOperation } from "../../../engine/operations/gate.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
 import { decodeData } from "../messages/data-values.ts";
 import type { DataRequest } from "../messages/messages.ts";
@@ -68,7 +68,7 @@ async function* changeParts(
   const namespace = namespaceOf(call.request, account);
   const args = argumentsOf(call, "watch");
   const bucket = args.text(0);
-  gate({ account, namespace, bucket }, documentOperations.watch);
+  authorizeOperation({ account, namespace, bucket }, documentOperations.watch);
   const source: DocumentSource = engine.data.documentsIn(namespace);
   const batches = source.watch(bucket, args.optionalText(1));
   // There may be no change for hours, but the client can cancel at any time.

@@ -3,7 +3,7 @@ import type { AdminApi } from "../../../engine/admin/admin-api.ts";
 import type { SeriesAccess } from "../../../engine/operations/series-access.ts";
 import type { Users } from "../../../engine/auth/users.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
-import type { Conversation } from "../../../engine/library/conversation.ts";
+import type { LibrarySession } from "../../../engine/library/conversation.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
 import type { Limits } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
@@ -17,7 +17,7 @@ export interface GrpcEngine extends ItemLimit {
   /** The keys, ordered maps and namespaces. If omitted, DataService is not served. */
   readonly data?: DataDatabase;
   /** Opens a session for interactive transactions. If omitted, Transact is unimplemented. */
-  converse?(): Conversation;
+  converse?(): LibrarySession;
   readonly shards?: Pick<OtherShards, "locator"> | undefined;
   readonly events: EventsApi;
   /** The event operations that take and return encoded events. */

@@ -4,10 +4,10 @@
  */
 import type { handleUnaryCall } from "@grpc/grpc-js";
 import { invalidArgument } from "../../../base/invalid-argument.ts";
-import { binary } from "../../../engine/auth/binary.ts";
+import { toBinaryString } from "../../../engine/auth/binary.ts";
 import type { Account } from "../../../engine/auth/users.ts";
-import { LOCATED_MAX, locatedKinds } from "../../../engine/parts/shard-locations.ts";
-import type { Located } from "../../../engine/parts/shard-locations.ts";
+import { LOCATE_TARGETS_MAX, locateTargetKinds } from "../../../engine/parts/shard-locations.ts";
+import type { LocateTarget } from "../../../engine/parts/shard-locations.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
 import { decodeData, encodeData } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
@@ -21,8 +21,12 @@ export function locateHandler(engine: GrpcEngine): handleUnaryCall<DataRequest, 
   return (call, callback) => {
     const serve = unary(async ({ arguments: args }: DataRequest) => {
       const account = callerOf(engine, call);
-      if (args.length > LOCATED_MAX) {
-        throw invalidArgument("Number of Locate arguments", args.length, `at most ${LOCATED_MAX}`);
+      if (args.length > LOCATE_TARGETS_MAX) {
+        throw invalidArgument(
+          "Number of Locate arguments",
+          args.length,
+          `at most ${LOCATE_TARGETS_MAX}`,
+        );
       }
       const wanted = args.map((each) => allowed(each, account));
       // Disable direct routing, because its extra connections would count against connection
@@ -34,15 +38,19 @@ export function locateHandler(engine: GrpcEngine): handleUnaryCall<DataRequest, 
   };
 }
 
-function allowed({ list }: DataValueMessage, account: Account | undefined): Located | undefined {
+function allowed(
+  { list }: DataValueMessage,
+  account: Account | undefined,
+): LocateTarget | undefined {
   const given = new DataArguments("Locate", list?.values.map((each) => decodeData(each)) ?? []);
-  const kind = given.word(0, locatedKinds);
+  const kind = given.word(0, locateTargetKinds);
   const name = given.text(2);
   const namespace = namespaceOf({ namespace: given.text(1) }, account);
   const access = account?.access;
   if (access?.isUnrestricted === false) {
-    const use = { key: binary(name), reads: false, writes: false };
-    const mayUse = access.mayEnter(binary(namespace)) && (kind === "map" || access.mayUse(use));
+    const use = { key: toBinaryString(name), reads: false, writes: false };
+    const mayUse =
+      access.mayEnter(toBinaryString(namespace)) && (kind === "map" || access.mayUse(use));
     if (!mayUse) return undefined;
   }
   return [kind, namespace, name];

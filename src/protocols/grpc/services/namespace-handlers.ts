@@ -12,7 +12,7 @@ import type { AdminApi } from "../../../engine/admin/admin-api.ts";
 import { authenticateHeader, requireAccess } from "../../../engine/auth/request-auth.ts";
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
-import { notedEvents } from "../../../engine/operations/noted-events.ts";
+import { auditedEvents } from "../../../engine/operations/noted-events.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { statusOf } from "../messages/grpc-status.ts";
@@ -64,7 +64,7 @@ export function inCalledNamespace(
       const parts = partsFor(engine, namespace, isFree ? undefined : account);
       const changes = isNoted ? engine.users?.changes : undefined;
       const noting = account && changes && { changes, actor: account, namespace };
-      handlers = make(noting ? { ...parts, events: notedEvents(parts.events, noting) } : parts);
+      handlers = make(noting ? { ...parts, events: auditedEvents(parts.events, noting) } : parts);
       if (kept.size >= KEPT_MAX) kept.clear();
       kept.set(key, handlers);
       owners.set(key, isFree ? undefined : account);

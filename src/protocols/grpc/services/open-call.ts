@@ -7,13 +7,17 @@
 import { ServerInterceptingCall, status } from "@grpc/grpc-js";
 import type { Metadata, ServerInterceptor } from "@grpc/grpc-js";
 import { isBytes } from "../../../base/any-realm.ts";
-import { accountOf, userNameIn, verifyHeader } from "../../../engine/auth/request-auth.ts";
+import {
+  accountForHeader,
+  userNameInHeader,
+  verifyHeader,
+} from "../../../engine/auth/request-auth.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { Access } from "../../../engine/auth/access.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { consumerRequests } from "../../../engine/operations/guarded-events.ts";
+import { consumerAccessRequests } from "../../../engine/operations/guarded-events.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
-import { hasLost, keepsAll } from "../../../engine/auth/lost-rights.ts";
+import { hasLostPermission, keepsAllPermissions } from "../../../engine/auth/lost-rights.ts";
 import type { UserChange, Users } from "../../../engine/auth/users.ts";
 import type { Limits } from "../../../engine/limits/limits.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -154,7 +158,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
   }
 
   get userName(): string {
-    return userNameIn(this.#authorization);
+    return userNameInHeader(this.#authorization);
   }
 
   get transaction(): InteractiveTransaction | undefined {
@@ -182,9 +186,9 @@ class OpenCall extends ServerInterceptingCall implements Client {
   userChanged(change: UserChange): void {
     const { users } = this.#options;
     if (users === undefined) return;
-    if (change.isDeleted || accountOf(users, this.#authorization) !== change.account) {
+    if (change.isDeleted || accountForHeader(users, this.#authorization) !== change.account) {
       this.#endWith(status.UNAUTHENTICATED, "These credentials are no longer valid");
-    } else if (hasLost(change, this.#needs)) {
+    } else if (hasLostPermission(change, this.#needs)) {
       this.#endWith(status.PERMISSION_DENIED, "User no longer has permission for this call");
     } else if (this.#isToBeginAnew(change)) {
       this.#endWith(status.UNAVAILABLE, "Permissions of the user have changed: call again");
@@ -198,7 +202,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
     const topic = this.#said("topic") ?? "";
     switch (this.#method) {
       case "Subscribe":
-        return consumerRequests(topic, this.#namespace);
+        return consumerAccessRequests(topic, this.#namespace);
       case "Replay":
         return eventOperations.replay.needs([{ topic }], { namespace: this.#namespace });
       case "Ack":
@@ -214,7 +218,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
    * skip the per-message check.
    */
   #isToBeginAnew(change: UserChange): boolean {
-    if (/^Watch(?:Map|Documents)$/.test(this.#method)) return !keepsAll(change);
+    if (/^Watch(?:Map|Documents)$/.test(this.#method)) return !keepsAllPermissions(change);
     return this.#method === "PublishStream" && new Access(change.before).isUnrestricted;
   }
 
@@ -257,7 +261,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
     const method = this.#method;
     if (limits === undefined || users === undefined || this.#isAboutServer) return undefined;
     if (!CallLimits.isNeeded(limits, method)) return undefined;
-    const account = () => accountOf(users, this.#authorization);
+    const account = () => accountForHeader(users, this.#authorization);
     const namespaceOf = (request: object): string | undefined => {
       if (!this.#isAboutData) return this.#namespace;
       const named: unknown = Reflect.get(request, "namespace");

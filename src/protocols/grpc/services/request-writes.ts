@@ -1,6 +1,9 @@
 /** Determines whether a request writes. Queries and pipelines have to be parsed for that. */
-import { callWrites, documentOperations } from "../../../engine/operations/document-operations.ts";
-import { queryWrites } from "../../../engine/operations/series-operations.ts";
+import {
+  isWritingCall,
+  documentOperations,
+} from "../../../engine/operations/document-operations.ts";
+import { isWritingQuery } from "../../../engine/operations/series-operations.ts";
 import type { DataRequest } from "../messages/messages.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
 import { queryOf } from "../messages/series-messages.ts";
@@ -12,11 +15,11 @@ export function requestWrites(rpc: string, request: unknown): boolean {
   try {
     if (rpc === "QuerySeries") {
       const { text, params } = queryOf(request as QuerySeriesRequest);
-      return queryWrites(text, params);
+      return isWritingQuery(text, params);
     }
     if (operation !== documentOperations.aggregate) return operation.writes([]);
     const args = checkedArguments((request as DataRequest).arguments[1]?.bytes ?? "");
-    return callWrites({ operation: "aggregate", args });
+    return isWritingCall({ operation: "aggregate", args });
   } catch {
     // The handler reports the error.
     return false;

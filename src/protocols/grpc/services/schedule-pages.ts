@@ -4,7 +4,7 @@
  * one response.
  */
 import type { Schedule } from "../../../engine/events/events-api.ts";
-import { pageLimit, refuseToken } from "../../../engine/common/page.ts";
+import { pageLimit, throwInvalidPageToken } from "../../../engine/common/page.ts";
 import { PageRoom, answerBytes } from "../../../models/events/topics/page-size.ts";
 import { scheduleMessage } from "../messages/convert-messages.ts";
 import type { ListSchedulesRequest, ListSchedulesResponse } from "../messages/messages.ts";
@@ -50,7 +50,7 @@ function place({ topic, name }: Schedule): string {
 
 function placeOf(token: string): string {
   const text = Buffer.from(token, "base64url").toString();
-  if (!text.startsWith('["')) refuseToken(token);
+  if (!text.startsWith('["')) throwInvalidPageToken(token);
   return text;
 }
 

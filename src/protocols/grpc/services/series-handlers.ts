@@ -11,7 +11,7 @@ import type {
 } from "@grpc/grpc-js";
 import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/series-access.ts";
 import { seriesCredentials } from "../../../engine/series/access/series-credentials.ts";
-import { whileAllowed } from "../../../engine/auth/while-allowed.ts";
+import { iterateWhileAllowed } from "../../../engine/auth/while-allowed.ts";
 import { PIECE_ROWS } from "../../../engine/series/statements/local-series.ts";
 import type { SeriesServices } from "../../../engine/series/statements/local-series.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
@@ -139,7 +139,7 @@ async function* streamParts(
   const opened = parts.streams.open({ ...request, parameters: params, ...resumed });
   // A privilege can be revoked while the stream is open.
   const onChange = (listener: () => void): (() => void) => parts.access.onChange(listener);
-  const items = whileAllowed(opened, { check, onChange });
+  const items = iterateWhileAllowed(opened, { check, onChange });
   // There may be no rows for hours, but the client can cancel at any time.
   signal.addEventListener("abort", () => void items.return?.());
   const metadata = new Metadata();

@@ -10,10 +10,10 @@ import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { status } from "@grpc/grpc-js";
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
 import { keyFromBytes } from "../../../base/key.ts";
-import { beginRequest, exclusiveRequest } from "../../../engine/auth/exclusive-request.ts";
+import { beginRequest, beginExclusiveRequest } from "../../../engine/auth/exclusive-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { Account } from "../../../engine/auth/users.ts";
-import type { Conversation } from "../../../engine/library/conversation.ts";
+import type { LibrarySession } from "../../../engine/library/conversation.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import { checkToken } from "../../../models/commits/commit-tokens.ts";
@@ -83,7 +83,7 @@ export function transactHandler(engine: GrpcEngine, live: LiveCalls): (call: Tra
 
 interface Step {
   readonly call: TransactCall;
-  readonly conversation: Conversation;
+  readonly conversation: LibrarySession;
   readonly cursors: TransactionCursors;
   readonly request: DataRequest;
   readonly topicOfDelivery: EncodedEventsApi["topicOfDelivery"];
@@ -138,7 +138,7 @@ async function run(
       if (values.length > 0) args.word(0, ["exclusive"]);
       if (account !== undefined) {
         requireAccess(account, beginRequest);
-        if (values.length > 0) requireAccess(account, exclusiveRequest);
+        if (values.length > 0) requireAccess(account, beginExclusiveRequest);
       }
       cursors.close();
       return conversation.begin(values.length > 0);

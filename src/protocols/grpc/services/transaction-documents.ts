@@ -12,7 +12,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import type { DocumentBatch } from "../../../engine/documents/library/document-source.ts";
-import type { Conversation } from "../../../engine/library/conversation.ts";
+import type { LibrarySession } from "../../../engine/library/conversation.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import { checkedArguments, gateRead } from "./bucket-operations.ts";
@@ -34,11 +34,11 @@ export interface TransactionRequest {
 }
 
 export class TransactionCursors {
-  readonly #conversation: Conversation;
+  readonly #conversation: LibrarySession;
   readonly #open = new Map<number, Cursor>();
   #last = 0;
 
-  constructor(conversation: Conversation) {
+  constructor(conversation: LibrarySession) {
     this.#conversation = conversation;
   }
 

@@ -5,9 +5,12 @@
 import { CronosError } from "../../../base/errors.ts";
 import { invalidArgument } from "../../../base/invalid-argument.ts";
 import type { Bytes } from "../../../engine/keys/zmap-api.ts";
-import { answers, eventOperations } from "../../../engine/operations/event-operations.ts";
-import { gate } from "../../../engine/operations/gate.ts";
-import type { Conversation } from "../../../engine/library/conversation.ts";
+import {
+  deliveryOperations,
+  eventOperations,
+} from "../../../engine/operations/event-operations.ts";
+import { authorizeOperation } from "../../../engine/operations/gate.ts";
+import type { LibrarySession } from "../../../engine/library/conversation.ts";
 import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { AnyEventInput, EventSelector } from "../../../engine/events/events-api.ts";
 import { eventError } from "../../../models/events/messages/event-error.ts";
@@ -45,7 +48,7 @@ const selectorOptions = { prefix: "text", at: "number" } as const;
  *   events.postpone     delivery, delay in ms
  */
 export async function changeEvents(
-  conversation: Conversation,
+  conversation: LibrarySession,
   change: EventsChange,
 ): Promise<void> {
   const { namespace, args, operation } = change;
@@ -55,7 +58,7 @@ export async function changeEvents(
       const event = eventIn(args);
       const { unlessRunning = false, ...given } = args.options(4, publishOptions);
       const options = unlessRunning ? { ...given, replace: "unless-running" as const } : given;
-      gate(change, eventOperations.publish, [event, options]);
+      authorizeOperation(change, eventOperations.publish, [event, options]);
       return events.publish(event, options);
     }
     case "events.startBatch": {
@@ -63,29 +66,29 @@ export async function changeEvents(
       const [join] = decodedEvents(args.bytes(2));
       if (join === undefined) throw invalidArgument("events.startBatch join", join, "an event");
       const topics = new Set([join, ...children].map(({ topic }) => topic));
-      for (const topic of topics) gate(change, eventOperations.publish, [{ topic }]);
+      for (const topic of topics) authorizeOperation(change, eventOperations.publish, [{ topic }]);
       const onFailure = args.word(3, ["continue", "cancel-rest"]);
       return events.startBatch({ id: args.text(0), children, join, onFailure });
     }
     case "events.cancel": {
       const selector = selectorIn(args);
-      gate(change, eventOperations.cancel, [selector]);
+      authorizeOperation(change, eventOperations.cancel, [selector]);
       return events.cancel(selector);
     }
     case "events.reschedule": {
       const selector = selectorIn(args);
       const { at = Number.NaN } = args.options(1, selectorOptions);
-      gate(change, eventOperations.reschedule, [selector]);
+      authorizeOperation(change, eventOperations.reschedule, [selector]);
       return events.reschedule(selector, at);
     }
     case "events.ack":
-      gate(change, answers.ack, [args.text(0)]);
+      authorizeOperation(change, deliveryOperations.ack, [args.text(0)]);
       return events.ack(args.text(0), { result: args.optionalText(1) });
     case "events.nack":
-      gate(change, answers.nack, [args.text(0)]);
+      authorizeOperation(change, deliveryOperations.nack, [args.text(0)]);
       return events.nack(args.text(0), args.optionalText(1), args.options(2, nackOptions));
     case "events.postpone":
-      gate(change, answers.postpone, [args.text(0)]);
+      authorizeOperation(change, deliveryOperations.postpone, [args.text(0)]);
       return events.postpone(args.text(0), args.number(1));
     default:
       throw new CronosError("INVALID_ARGUMENT", `Call ${operation}: no such operation`);

@@ -2,7 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
-import type { Conversation } from "../../../engine/library/conversation.ts";
+import type { LibrarySession } from "../../../engine/library/conversation.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { authenticateCall } from "./series-handlers.ts";
@@ -10,7 +10,7 @@ import type { SeriesCall } from "./series-handlers.ts";
 
 interface SeriesStep {
   readonly call: SeriesCall;
-  readonly conversation: Conversation;
+  readonly conversation: LibrarySession;
   readonly args: DataArguments;
 }
 

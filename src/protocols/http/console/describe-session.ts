@@ -3,8 +3,8 @@
  * permissions.
  */
 import { productVersion } from "../../../base/product-version.ts";
-import { accountOf } from "../../../engine/auth/request-auth.ts";
-import { binary, shownName } from "../../../engine/auth/binary.ts";
+import { accountForHeader } from "../../../engine/auth/request-auth.ts";
+import { toBinaryString, fromBinaryString } from "../../../engine/auth/binary.ts";
 import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
 import { readOnlyAccount } from "../../../engine/auth/read-only.ts";
 import type { Account } from "../../../engine/auth/users.ts";
@@ -67,8 +67,8 @@ export async function describeSession(
   const hasCommands = commands.length > 0;
   const asker = { account, namespace, series, isReadOnly, isKnownToSeries, hasCommands };
   return {
-    ...(own && { user: shownName(own.name) }),
-    isProtected: users !== undefined && accountOf(users, undefined) === undefined,
+    ...(own && { user: fromBinaryString(own.name) }),
+    isProtected: users !== undefined && accountForHeader(users, undefined) === undefined,
     readOnly: isReadOnly,
     version: productVersion,
     node,
@@ -108,11 +108,11 @@ function grantsOf(account: Account | undefined): readonly string[] {
 
 function usableNamespaces({ access }: Account, { namespaces }: HttpBackend): readonly string[] {
   const home = homeNamespace(access);
-  const usable = new Set(access.mayEnter(binary(home)) ? [home] : []);
+  const usable = new Set(access.mayEnter(toBinaryString(home)) ? [home] : []);
   let looked = 0;
   for (const name of namespaces?.() ?? []) {
     if (usable.size === NAMESPACES_MAX || ++looked > NAMESPACES_LOOKED_AT_MAX) break;
-    if (access.mayEnter(binary(name))) usable.add(name);
+    if (access.mayEnter(toBinaryString(name))) usable.add(name);
   }
   return [...usable].sort();
 }

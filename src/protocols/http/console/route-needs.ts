@@ -5,17 +5,23 @@
  */
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
-import { bindingRequests } from "../../../engine/operations/binding-rights.ts";
-import { exampleNames } from "../../../engine/auth/example-names.ts";
-import { figuresRequest, serverRequest } from "../../../engine/auth/figures-request.ts";
+import { bindingAccessRequests } from "../../../engine/operations/binding-rights.ts";
+import { samplePermittedNames } from "../../../engine/auth/example-names.ts";
+import {
+  statisticsRequest,
+  serverStatisticsRequest,
+} from "../../../engine/auth/figures-request.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { none } from "../../../engine/operations/event-row.ts";
-import { consumerRequests, topicRequests } from "../../../engine/operations/guarded-events.ts";
-import { binary } from "../../../engine/auth/binary.ts";
+import { noTopics } from "../../../engine/operations/event-row.ts";
+import {
+  consumerAccessRequests,
+  topicAccessRequests,
+} from "../../../engine/operations/guarded-events.ts";
+import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { deleteKeysRequest, listKeysRequest } from "../../../engine/operations/key-requests.ts";
 import type { Operation } from "../../../engine/operations/operation.ts";
-import { showsPayloads } from "../../../engine/operations/payload-rights.ts";
+import { maySeePayloads } from "../../../engine/operations/payload-rights.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { operationOfTaskAction } from "../../../engine/monitor/bulk-task.ts";
 import { isChanging } from "../route.ts";
@@ -58,9 +64,9 @@ const admin =
   (command: string): Need =>
   ({ allows }) =>
     allows(adminRequest(command));
-const figures: Need = ({ allows, namespace }) => allows(figuresRequest(namespace));
+const figures: Need = ({ allows, namespace }) => allows(statisticsRequest(namespace));
 const consuming: Need = ({ allows, name, namespace }) => {
-  return allows(...consumerRequests(name, namespace));
+  return allows(...consumerAccessRequests(name, namespace));
 };
 
 /**
@@ -80,7 +86,7 @@ function listed(operation: Operation, isNamed = false): Need {
 
 function onTopic(operation: Operation): Need {
   return ({ allows, name, namespace }) => {
-    return allows(...topicRequests(operation, namespace, [binary(name)]));
+    return allows(...topicAccessRequests(operation, namespace, [toBinaryString(name)]));
   };
 }
 
@@ -89,7 +95,7 @@ function onTopic(operation: Operation): Need {
  * return the topics that the user may read, possibly none.
  */
 function needOf({ path }: Route, operation: Operation): Need {
-  const takesTopic = "topics" in operation && operation.topics !== none;
+  const takesTopic = "topics" in operation && operation.topics !== noTopics;
   const isOnTopic = takesTopic && (path.includes("{topic}") || operation.writes([]));
   return isOnTopic ? onTopic(operation) : listed(operation, path.includes("{bucket}"));
 }
@@ -97,7 +103,7 @@ function needOf({ path }: Route, operation: Operation): Need {
 function binding(isUpdate: boolean): Need {
   return ({ allows, name, namespace }) => {
     const places = { topic: { namespace, name }, target: { namespace, bucket: name }, isUpdate };
-    return allows(...bindingRequests(places));
+    return allows(...bindingAccessRequests(places));
   };
 }
 
@@ -123,7 +129,7 @@ const tasks = [
 const payloads = any(
   ...(["replay", "get", "listPending", "listDeadLetters", "listSchedules"] as const).map((each) => {
     return all(onTopic(eventOperations[each]), ({ account, name }) => {
-      return account !== undefined && showsPayloads(account.access, each, name);
+      return account !== undefined && maySeePayloads(account.access, each, name);
     });
   }),
 );
@@ -159,7 +165,7 @@ const table: readonly (readonly [names: string, need: Need])[] = [
   ["transferLeadership addShards drainShards moveShards rebalanceShards", admin("failover")],
   ["setReplicas", admin("failover")],
   ["getBackup", admin("bgsave")],
-  ["getServer getShards", ({ allows }) => allows(serverRequest())],
+  ["getServer getShards", ({ allows }) => allows(serverStatisticsRequest())],
   ["reloadSettings putLimits deleteLimits", admin("config|set")],
   ["listLimits", ({ allows }) => allows()],
 ];
@@ -177,7 +183,7 @@ export function allowedOperations(asker: Asker, routes: readonly Route[]): reado
   const allows = (...requests: readonly AccessRequest[]): boolean => {
     return account !== undefined && requests.every((each) => !account.access.denial(each));
   };
-  const examples = account === undefined ? [""] : exampleNames(account.access);
+  const examples = account === undefined ? [""] : samplePermittedNames(account.access);
   const names = examples.map((name) => Buffer.from(name, "latin1").toString("utf8"));
   const refused = new Set(isReadOnly ? routes.filter(isChanging).map(({ name }) => name) : []);
   const own = routes.flatMap((each): (readonly [string, Need])[] => {

@@ -13,7 +13,7 @@ import type { IncomingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { CronosError } from "../../../base/errors.ts";
 import { abbreviate } from "../../../base/invalid-argument.ts";
-import { accountOf } from "../../../engine/auth/request-auth.ts";
+import { accountForHeader } from "../../../engine/auth/request-auth.ts";
 import { loginHeader } from "../../../engine/auth/login-header.ts";
 import type { Login } from "../../../engine/auth/logins.ts";
 import type { SeriesAccess } from "../../../engine/operations/series-access.ts";
@@ -186,7 +186,7 @@ function endWith({ token }: Login, { raw }: FastifyReply, { users, clock }: Visi
 
 function isProtected({ users, series }: VisitParts, isSeries: boolean): boolean {
   if (isSeries) return series?.isProtected === true;
-  return users !== undefined && accountOf(users, undefined) === undefined;
+  return users !== undefined && accountForHeader(users, undefined) === undefined;
 }
 
 /**

@@ -6,8 +6,8 @@ import { Readable } from "node:stream";
 import { constants, createGzip } from "node:zlib";
 import { isError } from "../../../base/any-realm.ts";
 import { isCronosError } from "../../../base/errors.ts";
-import { whileAllowed } from "../../../engine/auth/while-allowed.ts";
-import { statementsWrite } from "../../../engine/operations/series-operations.ts";
+import { iterateWhileAllowed } from "../../../engine/auth/while-allowed.ts";
+import { hasWritingStatement } from "../../../engine/operations/series-operations.ts";
 import type { QueryEvent } from "../../../engine/series/results/query-result.ts";
 import type { Statement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
@@ -50,7 +50,7 @@ const query: InfluxRoute = {
     }
     const place = { database: parameters.get("db") ?? "", client: request.client };
     backend.access.authorizeQuery(request.caller, statements, place);
-    if (statementsWrite(statements)) await request.beforeWriting();
+    if (hasWritingStatement(statements)) await request.beforeWriting();
     const asked = { request, parameters, statements, text };
     return parameters.has("stream") ? stream(asked, backend) : answer(asked, backend);
   },
@@ -133,7 +133,7 @@ function stream(asked: Asked, backend: InfluxBackend): InfluxAnswer {
     const place = { database: parameters.get("db") ?? "", client: request.client };
     const check = (): void => backend.access.authorizeQuery(request.caller, statements, place);
     const onChange = (listener: () => void): (() => void) => backend.access.onChange(listener);
-    const allowed = whileAllowed(items, { check, onChange });
+    const allowed = iterateWhileAllowed(items, { check, onChange });
     const warnings = items.warnings();
     return streamAnswer(allowed, { form, unit, clock: streams.clock, warnings });
   } catch (error) {

@@ -1,7 +1,7 @@
 /** The schemas and JSON conversions for the responses of the monitoring routes. */
 import type { StoredEvent } from "../../../engine/events/events-api.ts";
-import type { EventLife } from "../../../engine/monitor/topic-reads.ts";
-import type { Listed } from "../../../engine/monitor/search-events.ts";
+import type { EventDetails } from "../../../engine/monitor/topic-reads.ts";
+import type { WithPayloadSize } from "../../../engine/monitor/search-events.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
 import { storedEventJson } from "../event-json.ts";
 import { array, boolean, integer, object, oneOf, optional, record, string } from "../schema.ts";
@@ -127,7 +127,7 @@ export const searchFields = {
 };
 
 export function lifeJson(
-  { whereabouts, history }: EventLife,
+  { whereabouts, history }: EventDetails,
   event: { topic: string; id: string },
 ): object {
   if (whereabouts === undefined) {
@@ -153,7 +153,7 @@ export function lifeJson(
  * Converts a listed event to JSON. A truncated payload is cut back to a character boundary, so that
  * it remains valid UTF-8.
  */
-export function listedJson<Event extends StoredEvent>(item: Listed<Event>): object {
+export function listedJson<Event extends StoredEvent>(item: WithPayloadSize<Event>): object {
   const { payload, ...rest } = item;
   const isCut = payload.length > 0 && payload.length < item.payloadBytes;
   const whole = isCut ? payload.subarray(0, wholeCharactersEnd(payload)) : payload;

@@ -2,7 +2,7 @@
 import { isArray } from "../../../bson/types.ts";
 import { printExtendedValue } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import { bindingRequests, bindingUser } from "../../../engine/operations/binding-rights.ts";
+import { bindingAccessRequests, bindingUser } from "../../../engine/operations/binding-rights.ts";
 import type {
   BindingInfo,
   BindingRequest,
@@ -103,7 +103,7 @@ const putBinding = route({
       target: { namespace: request.namespace ?? namespace, bucket: request.bucket },
       isUpdate: request.update !== undefined,
     };
-    place.requireAll(bindingRequests(places));
+    place.requireAll(bindingAccessRequests(places));
     requireOld(place, bindings, name);
     return ok(shown(await place.written(() => bindings.put(place.context, request))));
   },

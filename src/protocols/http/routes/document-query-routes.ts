@@ -9,7 +9,7 @@ import { isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../../bson/types.ts";
 import { printExtendedJson } from "../../../bson/extended-json.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import type { Arguments, Operation } from "../../../engine/operations/operation.ts";
+import type { OperationArguments, Operation } from "../../../engine/operations/operation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { isReplacement } from "../../../mql/update/compile-update.ts";
 import { answerWith, plainJson } from "../documents/document-answer.ts";
@@ -51,7 +51,7 @@ type Answering = (asked: Asked, place: CallersDocuments) => Promise<RouteAnswer>
 interface Question {
   readonly name: string;
   readonly operation: Operation;
-  readonly argumentsOf?: (fields: RequestFields) => Arguments;
+  readonly argumentsOf?: (fields: RequestFields) => OperationArguments;
   readonly summary: string;
   readonly fields: Readonly<Record<string, Schema<unknown>>>;
   /** The response format parameters, which are in the URL even for POST. */

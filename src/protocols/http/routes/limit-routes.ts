@@ -5,9 +5,13 @@
 import { CronosError } from "../../../base/errors.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
-import { kindNames, limitDefinitions, limitNames } from "../../../engine/limits/limit-names.ts";
+import {
+  subjectKindNames,
+  limitDefinitions,
+  limitNames,
+} from "../../../engine/limits/limit-names.ts";
 import type { LimitName } from "../../../engine/limits/limit-names.ts";
-import { limitsFor } from "../../../engine/operations/limits-for.ts";
+import { visibleLimits } from "../../../engine/operations/limits-for.ts";
 import type { Limits } from "../../../engine/limits/limits.ts";
 import type { HttpBackend } from "../route.ts";
 import { json, limitsPath, ok, route, routeGroup } from "../route.ts";
@@ -15,7 +19,7 @@ import { array, boolean, integer, object, oneOf, optional, string } from "../sch
 import type { OptionalSchema } from "../schema.ts";
 
 const subjectFields = {
-  kind: oneOf(kindNames),
+  kind: oneOf(subjectKindNames),
   name: string({ description: "For an API key: DATABASE/KEY", minLength: 1 }),
 };
 
@@ -47,7 +51,7 @@ const listLimits = route({
   async handle(_request, { limits, sender, seriesAccess: access }) {
     if (limits === undefined) return ok({ limits: [] });
     if (sender === undefined || access === undefined) return ok({ limits: limits.list() });
-    return ok({ limits: limitsFor(sender, { limits, access }) });
+    return ok({ limits: visibleLimits(sender, { limits, access }) });
   },
 });
 

@@ -1,6 +1,6 @@
 /** The routes for event results, failure policies and batches. */
 import { CronosError } from "../../../base/errors.ts";
-import { unknownBatch } from "../../../engine/events/batch-queries.ts";
+import { unknownBatchError } from "../../../engine/events/batch-queries.ts";
 import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { eventId, eventIdCharsMax, topicName } from "../event-json.ts";
@@ -121,7 +121,7 @@ const getBatch = route({
   responses: { 200: json("The batch", Batch) },
   async handle({ params: { id } }, { events }) {
     const batch = await events.getBatch(id);
-    if (batch === undefined) throw unknownBatch(id);
+    if (batch === undefined) throw unknownBatchError(id);
     return ok(batch);
   },
 });

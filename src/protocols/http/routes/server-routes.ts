@@ -2,7 +2,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
-import { serverRequest } from "../../../engine/auth/figures-request.ts";
+import { serverStatisticsRequest } from "../../../engine/auth/figures-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { HttpBackend } from "../route.ts";
 import { json, ok, route, routeGroup } from "../route.ts";
@@ -16,7 +16,7 @@ const getServer = route({
   summary: "This node: version, addresses, disk, memory, connections and settings",
   responses: { 200: json("The node that was asked", ServerStatus) },
   async handle(_request, backend) {
-    return ok(await controlFor(serverRequest(), backend).status());
+    return ok(await controlFor(serverStatisticsRequest(), backend).status());
   },
 });
 

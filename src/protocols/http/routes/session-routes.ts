@@ -1,8 +1,12 @@
 /** The routes with which a browser logs in and out. The session cookie is valid for all paths. */
 import { CronosError } from "../../../base/errors.ts";
-import { accountOf, userNameIn, verifyHeader } from "../../../engine/auth/request-auth.ts";
-import { binary } from "../../../engine/auth/binary.ts";
-import { LOGIN_MS } from "../../../engine/auth/logins.ts";
+import {
+  accountForHeader,
+  userNameInHeader,
+  verifyHeader,
+} from "../../../engine/auth/request-auth.ts";
+import { toBinaryString } from "../../../engine/auth/binary.ts";
+import { LOGIN_TTL_MS } from "../../../engine/auth/logins.ts";
 import type { Users } from "../../../engine/auth/users.ts";
 import { describeSession, Session } from "../console/describe-session.ts";
 import { cookieHeader, cookieName, sessionCookies } from "../console/session-cookie.ts";
@@ -28,9 +32,9 @@ const getSession = route({
     const { users, browser } = partsOf(backend);
     const { authorization } = browser.headers;
     await verifyHeader(users, authorization, address);
-    const account = accountOf(users, authorization);
+    const account = accountForHeader(users, authorization);
     if (account === undefined && authorization !== undefined) {
-      users.refused(userNameIn(authorization), refusedLogin, address);
+      users.refused(userNameInHeader(authorization), refusedLogin, address);
     }
     const { isReadOnly, login } = browser;
     const visitor = { account, namespace, isReadOnly, expiresAt: login?.expiresAt };
@@ -50,8 +54,8 @@ const createSession = route({
     const { users, browser } = partsOf(backend);
     const { headers, isSecure, isReadOnly } = browser;
     if (browser.isOfOtherSite) throw otherSiteError(headers, "log in");
-    const name = binary(body.user);
-    const password = binary(body.password);
+    const name = toBinaryString(body.user);
+    const password = toBinaryString(body.password);
     await users.verify(name, password, address);
     // A password stored by an earlier version is rehashed on first use. Do that before creating the
     // session, because a changed hash ends the user's sessions.
@@ -69,7 +73,7 @@ const createSession = route({
     const cookie = { name: cookieName(page?.host ?? headers.host ?? ""), token };
     const cookies = [
       ...removed.filter((each) => !each.startsWith(`${cookie.name}=`)),
-      cookieHeader(cookie, { seconds: LOGIN_MS / 1000, isSecure }),
+      cookieHeader(cookie, { seconds: LOGIN_TTL_MS / 1000, isSecure }),
     ];
     const visitor = { account, namespace, isReadOnly, expiresAt };
     return answer(await describeSession(visitor, backend, browser.routes), cookies);

@@ -3,7 +3,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { REPLICAS_MAX, REPLICAS_MIN } from "../../../cluster/assignment.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
-import { serverRequest } from "../../../engine/auth/figures-request.ts";
+import { serverStatisticsRequest } from "../../../engine/auth/figures-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import { hashedKey } from "../../../models/documents/placement.ts";
 import type { BucketMoveRequest } from "../../../sharding/documents/spread-documents.ts";
@@ -56,7 +56,7 @@ const getShards = route({
   summary: "The shards: their slots, sizes and leaders",
   responses: { 200: json("`shards` is empty if the server runs as one process", Shards) },
   async handle(_request, { caller, shards }) {
-    if (caller?.account !== undefined) requireAccess(caller.account, serverRequest());
+    if (caller?.account !== undefined) requireAccess(caller.account, serverStatisticsRequest());
     return ok((await shards?.status()) ?? { isMoving: false, drainedNodes: [], shards: [] });
   },
 });

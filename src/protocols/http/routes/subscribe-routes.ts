@@ -7,7 +7,10 @@ import { invalid } from "../../../base/invalid-argument.ts";
 import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import type { EncodedSubscribeOptions } from "../../../engine/events/encoded-events.ts";
 import { resumeIdField } from "../../../engine/events/sent-position.ts";
-import { answers, eventOperations } from "../../../engine/operations/event-operations.ts";
+import {
+  deliveryOperations,
+  eventOperations,
+} from "../../../engine/operations/event-operations.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../../../models/events/results/result-row.ts";
 import { DeliveryBody, topicName } from "../event-json.ts";
 import { storedText } from "../json-payload.ts";
@@ -122,7 +125,7 @@ async function open(
 const acknowledgeDelivery = route({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/ack",
-  operation: answers.ack,
+  operation: deliveryOperations.ack,
   summary: "Acknowledge a delivery; the response comes when that is durable",
   params: deliveryParams,
   body: object({ result: optional(textOrJson("The event's result, up to 1 MiB")) }),
@@ -140,7 +143,7 @@ const acknowledgeDelivery = route({
 const rejectDelivery = route({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/nack",
-  operation: answers.nack,
+  operation: deliveryOperations.nack,
   summary: "Reject a delivery: it is retried after the backoff, or becomes a dead letter",
   params: deliveryParams,
   body: object({
@@ -162,7 +165,7 @@ const rejectDelivery = route({
 const postponeDelivery = route({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/postpone",
-  operation: answers.postpone,
+  operation: deliveryOperations.postpone,
   summary: "Postpone a delivery: it is redelivered after a delay, as the same attempt",
   params: deliveryParams,
   body: object({
@@ -179,7 +182,7 @@ const postponeDelivery = route({
 const extendDelivery = route({
   method: "POST",
   path: "/api/v1/deliveries/{deliveryId}/extend",
-  operation: answers.extend,
+  operation: deliveryOperations.extend,
   summary: "Extend the time to acknowledge a delivery",
   params: deliveryParams,
   body: object({
@@ -211,7 +214,7 @@ const reportProgress = route({
 const acknowledgeDeliveries = route({
   method: "POST",
   path: "/api/v1/deliveries/ack",
-  operation: answers.ack,
+  operation: deliveryOperations.ack,
   summary: "Acknowledge many deliveries at once",
   body: object({ deliveryIds: array(deliveryId, { minItems: 1, maxItems: settledIdsMax }) }),
   responses: {

@@ -8,7 +8,7 @@ import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import type { WorkflowRun } from "../../../engine/library/workflows-api.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { hiddenText, showsPayloads } from "../../../engine/operations/payload-rights.ts";
+import { hiddenText, maySeePayloads } from "../../../engine/operations/payload-rights.ts";
 import {
   checkWorkflowName,
   homeOf,
@@ -138,7 +138,7 @@ const getWorkflowRun = route({
       throw new CronosError("NOT_FOUND", text, { details: { workflow, id } });
     }
     const access = backend.caller?.account?.access;
-    const isShown = access === undefined || showsPayloads(access, "result", homeOf(run));
+    const isShown = access === undefined || maySeePayloads(access, "result", homeOf(run));
     return ok(isShown ? run : withoutPayloads(run));
   },
 });

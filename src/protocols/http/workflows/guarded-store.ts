@@ -6,9 +6,9 @@ import { must } from "../../../base/assert.ts";
 import type { Database } from "../../../engine/library/database-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { gate } from "../../../engine/operations/gate.ts";
-import type { Caller } from "../../../engine/operations/gate.ts";
-import type { Arguments, Operation } from "../../../engine/operations/operation.ts";
+import { authorizeOperation } from "../../../engine/operations/gate.ts";
+import type { OperationCaller } from "../../../engine/operations/gate.ts";
+import type { OperationArguments, Operation } from "../../../engine/operations/operation.ts";
 import type { JobStore, Writer } from "../../../jobs/job-store.ts";
 
 /**
@@ -17,7 +17,7 @@ import type { JobStore, Writer } from "../../../jobs/job-store.ts";
  */
 const TRIES = 1000;
 
-export function guardedStore(db: Database, caller: Caller): JobStore {
+export function guardedStore(db: Database, caller: OperationCaller): JobStore {
   const { namespace } = caller;
   const guardBucket = <Api extends object>(api: Api, bucket: string): Api => {
     return guarded(api, documentOperations, { ...caller, bucket });
@@ -52,14 +52,18 @@ export function guardedStore(db: Database, caller: Caller): JobStore {
 
 type Operations = Readonly<Record<string, Operation>>;
 
-function guarded<Api extends object>(api: Api, operations: Operations, caller: Caller): Api {
+function guarded<Api extends object>(
+  api: Api,
+  operations: Operations,
+  caller: OperationCaller,
+): Api {
   return new Proxy(api, {
     get:
       (_api, name: string) =>
-      (...args: Arguments): unknown => {
+      (...args: OperationArguments): unknown => {
         const operation = must(operations[name]);
         const call = (): unknown => {
-          gate(caller, operation, args);
+          authorizeOperation(caller, operation, args);
           return Reflect.apply(Reflect.get(api, name) as () => unknown, api, args);
         };
         // A write rejects instead of throwing, so that writes started before it are still awaited.

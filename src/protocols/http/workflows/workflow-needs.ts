@@ -5,7 +5,7 @@
 import type { AccessRequest } from "../../../engine/auth/access-request.ts";
 import { ruleSetsOf } from "../../../engine/auth/access.ts";
 import type { Access } from "../../../engine/auth/access.ts";
-import { exampleOf } from "../../../engine/auth/example-names.ts";
+import { exampleMatching } from "../../../engine/auth/example-names.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { WORKFLOW_PREFIX } from "../../../jobs/workflows/run-record.ts";
@@ -45,7 +45,9 @@ export function workflowNeeds(
 export function exampleWorkflowTopics({ state }: Access): readonly string[] {
   const patterns = ruleSetsOf(state).flatMap(({ keys }) => keys.map(({ pattern }) => pattern));
   const names = patterns
-    .map((pattern) => exampleOf(pattern.startsWith("*") ? WORKFLOW_PREFIX + pattern : pattern))
+    .map((pattern) =>
+      exampleMatching(pattern.startsWith("*") ? WORKFLOW_PREFIX + pattern : pattern),
+    )
     .filter((name) => name.startsWith(WORKFLOW_PREFIX))
     .slice(0, EXAMPLES_MAX);
   return [`${WORKFLOW_PREFIX}x`, ...names].map((name) => Buffer.from(name, "latin1").toString());

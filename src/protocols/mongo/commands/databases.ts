@@ -2,8 +2,8 @@
 import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { binary } from "../../../engine/auth/binary.ts";
-import { usableNames } from "../../../engine/auth/namespace-access.ts";
+import { toBinaryString } from "../../../engine/auth/binary.ts";
+import { permittedNamespaces } from "../../../engine/auth/namespace-access.ts";
 import { mapInOrder } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
@@ -36,8 +36,8 @@ function databasesFor({ client, context }: Call): readonly string[] {
   // As in MongoDB, "admin" always exists, because clients send server commands to it.
   const all = [...new Set(["admin", ...names])].toSorted();
   const { access } = client.account;
-  const usable = new Set(usableNames(all, undefined, access));
-  return all.filter((name) => usable.has(name) || access.roles.shows(binary(name)));
+  const usable = new Set(permittedNamespaces(all, undefined, access));
+  return all.filter((name) => usable.has(name) || access.roles.shows(toBinaryString(name)));
 }
 
 async function listDatabases(call: Call): Promise<BsonDocument> {

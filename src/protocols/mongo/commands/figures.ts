@@ -1,7 +1,7 @@
 /** Implements collStats, dbStats, dataSize and validate. */
 import { Binary, documentOf, Double } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { validating } from "../../../engine/auth/roles.ts";
+import { validateCollectionAction } from "../../../engine/auth/roles.ts";
 import type { BucketStats, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { afterwards, mapInOrder } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
@@ -208,7 +208,7 @@ export const figureCommands: CommandRows = {
     takes: ["full", "background", "metadata", "repair", "checkBSONConformance"],
     operations: (call) => {
       const described = { ...placeOf(call), operation: documentOperations.describe };
-      return [withAction(described, { includes: [validating] })];
+      return [withAction(described, { includes: [validateCollectionAction] })];
     },
     run: validate,
   },

@@ -3,7 +3,7 @@
  */
 import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import { binary } from "../../../engine/auth/binary.ts";
+import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { roleNamesOf } from "../../../engine/auth/roles.ts";
 import type { Role } from "../../../engine/auth/roles.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
@@ -17,7 +17,7 @@ function rolesAskedFor({ args }: Call): readonly Role[] {
     const roles = (isArray(wanted) ? wanted : [wanted]).map((each) => roleIn(each, args.database));
     return roles.filter(({ name, database }) => roleNamesOf(database).includes(name));
   }
-  const database = binary(args.database);
+  const database = toBinaryString(args.database);
   const names = args.flag("showBuiltinRoles") === true ? roleNamesOf(database) : [];
   return names.map((name) => ({ name, database }));
 }

@@ -6,12 +6,12 @@
 import { documentOf, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { AccessState } from "../../../engine/auth/access.ts";
-import { newUser } from "../../../engine/auth/access.ts";
+import { newUserState } from "../../../engine/auth/access.ts";
 import { adminRequest } from "../../../engine/auth/admin-request.ts";
-import { binary } from "../../../engine/auth/binary.ts";
+import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { isSameRole } from "../../../engine/auth/roles.ts";
-import { named } from "../../../engine/auth/rules.ts";
-import type { NamedPassword } from "../../../engine/auth/rules.ts";
+import { suppliedPassword } from "../../../engine/auth/rules.ts";
+import type { SuppliedPassword } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Call, CommandRows } from "../command.ts";
@@ -32,7 +32,7 @@ function nameIn({ args }: Call): string {
   return args.text(args.name) ?? args.missing(args.name);
 }
 
-function passwordIn({ args }: Call): NamedPassword | undefined {
+function passwordIn({ args }: Call): SuppliedPassword | undefined {
   const password = args.text("pwd");
   const mechanisms = args.array("mechanisms");
   if (mechanisms !== undefined && !mechanisms.includes("SCRAM-SHA-256")) {
@@ -43,10 +43,10 @@ function passwordIn({ args }: Call): NamedPassword | undefined {
     const text = "Field 'digestPassword' must be true: the server needs the password";
     throw mqlError("BadValue", text);
   }
-  return password === undefined ? undefined : named(binary(password));
+  return password === undefined ? undefined : suppliedPassword(toBinaryString(password));
 }
 
-function changed(call: Call, before: AccessState, password?: NamedPassword): AccessState {
+function changed(call: Call, before: AccessState, password?: SuppliedPassword): AccessState {
   const { args } = call;
   const given = args.array("roles");
   const roles = given && rolesIn(given, args.database);
@@ -61,17 +61,17 @@ async function createUser(call: Call): Promise<BsonDocument> {
   const { args, client } = call;
   const name = nameIn(call);
   if (args.value("roles") === undefined) args.missing("roles");
-  checkDatabases(call, [{ database: binary(args.database) }]);
+  checkDatabases(call, [{ database: toBinaryString(args.database) }]);
   const password = passwordIn(call);
   if (password === undefined) {
     const text = "Must provide a 'pwd' field for all user documents, except those with '$external'";
     throw mqlError("BadValue", `${text} as the user's source db`);
   }
   const make = (before: AccessState | undefined): AccessState => {
-    if (before === undefined) return { ...changed(call, newUser, password), isOn: true };
+    if (before === undefined) return { ...changed(call, newUserState, password), isOn: true };
     throw mqlError(51003, `User "${name}@${args.database}" already exists`);
   };
-  await client.server.engine.users.update(binary(name), make, [password]);
+  await client.server.engine.users.update(toBinaryString(name), make, [password]);
   await note(call, "created the user", name);
   return new Map();
 }
@@ -85,7 +85,7 @@ async function updateUser(call: Call): Promise<BsonDocument> {
     return changed(call, before, password);
   };
   const given = password === undefined ? [] : [password];
-  await call.client.server.engine.users.update(binary(name), change, given);
+  await call.client.server.engine.users.update(toBinaryString(name), change, given);
   await note(call, "changed the user", name);
   return new Map();
 }
@@ -104,7 +104,7 @@ async function changeRoles(call: Call, isGrant: boolean): Promise<BsonDocument> 
     const kept = rolesOf(before).filter((role) => !given.some((each) => isSameRole(each, role)));
     return withChangedRoles(before, isGrant ? [...kept, ...given] : kept);
   };
-  await client.server.engine.users.update(binary(name), change, []);
+  await client.server.engine.users.update(toBinaryString(name), change, []);
   await note(call, "changed the user", name);
   return new Map();
 }
@@ -116,9 +116,9 @@ function noUser(call: Call): Error {
 async function dropUser(call: Call): Promise<BsonDocument> {
   const name = nameIn(call);
   const { users } = call.client.server.engine;
-  const state = users.find(binary(name))?.access.state;
+  const state = users.find(toBinaryString(name))?.access.state;
   if (state !== undefined) checkUser(call, state, "acl|deluser");
-  const count = state === undefined ? 0 : await users.delete([binary(name)]);
+  const count = state === undefined ? 0 : await users.delete([toBinaryString(name)]);
   if (count > 0) return note(call, "deleted the user", name).then(() => new Map());
   throw mqlError("UserNotFound", `User '${name}@${call.args.database}' not found`);
 }
@@ -132,7 +132,7 @@ async function dropAllUsersFromDatabase(call: Call): Promise<BsonDocument> {
   const { users } = client.server.engine;
   const isOfDatabase = ({ name, access }: Account): boolean => {
     const roles = rolesOf(access.state);
-    const isElsewhere = roles.some(({ database }) => database !== binary(args.database));
+    const isElsewhere = roles.some(({ database }) => database !== toBinaryString(args.database));
     if (name === users.default.name || !hasOnlyRoles(access.state)) return false;
     return roles.length > 0 && !isElsewhere && mayRun(call, access.state, "acl|deluser");
   };
@@ -173,7 +173,7 @@ function describe({ name, access: { state } }: Account, database: string): BsonD
 
 function asksForItself({ args, client }: Call): boolean {
   const names = namesIn(args.value(args.name)) ?? [];
-  return names.length > 0 && names.every((name) => binary(name) === client.account.name);
+  return names.length > 0 && names.every((name) => toBinaryString(name) === client.account.name);
 }
 
 const shown = ["Credentials", "CustomData", "Privileges", "AuthenticationRestrictions"].map(
@@ -212,7 +212,7 @@ export const userCommands: CommandRows = {
     operations: (call) => (asksForItself(call) ? [] : onUsers("acl|list")(call)),
     run(call) {
       const { args, client } = call;
-      const names = namesIn(args.value(args.name))?.map(binary);
+      const names = namesIn(args.value(args.name))?.map(toBinaryString);
       const { users } = client.server.engine;
       const found = users.all.filter(({ name, access }) => {
         if (names !== undefined && !names.includes(name)) return false;

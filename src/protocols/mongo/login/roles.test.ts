@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson, mongoFixture } from "../../../../test/support/mongo-fixture.ts";
 import type { BsonArray } from "../../../bson/types.ts";
-import { everything, newUser } from "../../../engine/auth/access.ts";
+import { unrestrictedUserState, newUserState } from "../../../engine/auth/access.ts";
 import type { AccessState } from "../../../engine/auth/access.ts";
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
 import { describeRole, rolesIn, rolesOf, withOnlyRoles } from "./roles.ts";
 
-const userWith = (roles: BsonArray) => withOnlyRoles(newUser, rolesIn(roles, "shop"));
+const userWith = (roles: BsonArray) => withOnlyRoles(newUserState, rolesIn(roles, "shop"));
 const listed = (state: AccessState) => rolesOf(state).map(describeRole);
 
 const role = (name: string, db: string) => bson({ role: name, db });
@@ -45,7 +45,7 @@ test("rolesIn() refuses roles that do not exist", () => {
   }
 });
 
-const selectors = [{ commands: ["+@all"], keys: everything.keys, channels: [] }];
+const selectors = [{ commands: ["+@all"], keys: unrestrictedUserState.keys, channels: [] }];
 
 test("rolesOf() has no role for rules that allow more or less than it", () => {
   const reader = userWith(["read"]);
@@ -53,8 +53,8 @@ test("rolesOf() has no role for rules that allow more or less than it", () => {
   for (const other of [{ selectors }, { keys }, { namespaces: ["shop*"] }]) {
     assert.deepEqual(rolesOf({ ...reader, ...other }), [], JSON.stringify(other));
   }
-  assert.deepEqual(rolesOf({ ...everything, keys }), []);
-  assert.deepEqual(listed({ ...everything, selectors }), [role("root", "admin")]);
+  assert.deepEqual(rolesOf({ ...unrestrictedUserState, keys }), []);
+  assert.deepEqual(listed({ ...unrestrictedUserState, selectors }), [role("root", "admin")]);
 });
 
 test("the rules that earlier versions gave to read are still that role", () => {
@@ -66,7 +66,7 @@ test("setting a user's roles replaces its selectors", async (t) => {
   const fixture = await mongoFixture();
   t.after(() => fixture.close());
   const { users } = fixture.engine;
-  await users.update("ann", () => ({ ...newUser, selectors }), []);
+  await users.update("ann", () => ({ ...newUserState, selectors }), []);
   const socket = fixture.connect();
   await socket.ask({ updateUser: "ann", roles: ["read"] });
   socket.close();

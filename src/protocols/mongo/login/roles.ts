@@ -6,9 +6,14 @@
 import { documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { AccessState } from "../../../engine/auth/access.ts";
-import { everything, withoutSelectors, withRoles } from "../../../engine/auth/access.ts";
-import { binary } from "../../../engine/auth/binary.ts";
-import { ADMIN, commandsOfRole, isSameRole, roleNamesOf } from "../../../engine/auth/roles.ts";
+import { unrestrictedUserState, withoutSelectors, withRoles } from "../../../engine/auth/access.ts";
+import { toBinaryString } from "../../../engine/auth/binary.ts";
+import {
+  ADMIN_DATABASE,
+  commandsOfRole,
+  isSameRole,
+  roleNamesOf,
+} from "../../../engine/auth/roles.ts";
 import type { Role } from "../../../engine/auth/roles.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { checkDatabaseName } from "../request/names.ts";
@@ -39,14 +44,14 @@ export function roleIn(value: BsonValue, database: string): Role {
     throw mqlError("BadValue", "A role must be a name, or {role: a name, db: a database}");
   }
   checkDatabaseName(db);
-  return { name, database: binary(db) };
+  return { name, database: toBinaryString(db) };
 }
 
 /** Parses a list of roles. Throws RoleNotFound if any of them does not exist. */
 export function rolesIn(values: BsonArray, database: string): readonly Role[] {
   return values.map((value) => {
     const given = roleIn(value, database);
-    const role = anywhere.has(given.name) ? { ...given, database: ADMIN } : given;
+    const role = anywhere.has(given.name) ? { ...given, database: ADMIN_DATABASE } : given;
     if (roleNamesOf(role.database).includes(role.name)) return role;
     throw mqlError("RoleNotFound", `Could not find role: ${role.name}@${textOf(role.database)}`);
   });
@@ -82,7 +87,7 @@ function withNamed(state: AccessState, roles: readonly Role[]): AccessState {
 }
 
 function ownRights(roles: readonly Role[]): Rights {
-  const { commands, keys, channels, namespaces } = everything;
+  const { commands, keys, channels, namespaces } = unrestrictedUserState;
   if (roles.some(({ name }) => name === "root")) return { commands, keys, channels, namespaces };
   const [kind = "", ...others] = new Set(roles.map(({ name }) => name.replace("AnyDatabase", "")));
   if (others.length > 0 || ![...kinds.values()].includes(kind)) {
@@ -113,11 +118,11 @@ function ruledRoles(state: AccessState): readonly Role[] {
   if (!state.keys.some((keys) => keys.pattern === "*" && keys.read && keys.write)) return [];
   const isEverywhere = state.namespaces.includes("*");
   const own = state.commands.join(" ");
-  if (isEverywhere && own === "+@all") return [{ name: "root", database: ADMIN }];
+  if (isEverywhere && own === "+@all") return [{ name: "root", database: ADMIN_DATABASE }];
   const name = kinds.get(own);
   if (name === undefined || (state.selectors ?? []).length > 0) return [];
   if (isEverywhere) {
-    return name === "dbOwner" ? [] : [{ name: `${name}AnyDatabase`, database: ADMIN }];
+    return name === "dbOwner" ? [] : [{ name: `${name}AnyDatabase`, database: ADMIN_DATABASE }];
   }
   const databases = state.namespaces.map((namespace) => namespace.replaceAll(/\\(.)/g, "$1"));
   const areNames = databases.every((database, at) => pattern(database) === state.namespaces[at]);

@@ -14,7 +14,7 @@ import type { Key } from "../../../base/key.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import { sha256 } from "../../../base/sha256.ts";
 import type { Documents } from "../../../engine/documents/documents.ts";
-import type { Session, Transactions } from "../../../engine/sessions/session.ts";
+import type { Session, TransactionControl } from "../../../engine/sessions/session.ts";
 import { writeSession } from "../../../models/documents/receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 
@@ -37,7 +37,7 @@ export class ClientSession {
   #number = NO_NUMBER;
   #state: State = "none";
   #session: Session | undefined;
-  #transactions: Transactions | undefined;
+  #transactions: TransactionControl | undefined;
   /** Resolves when the transaction's running command, if any, has finished. */
   #running: Promise<void> | undefined;
 

@@ -3,16 +3,16 @@
  * engine/auth/access.ts.
  */
 import { keyFromBytes, keyToBytes } from "../../../base/key.ts";
-import { isAbsent } from "../../../engine/auth/absent-commands.ts";
+import { isNoOpRule } from "../../../engine/auth/absent-commands.ts";
 import type { Denial } from "../../../engine/auth/access-request.ts";
-import { exclusiveRequest } from "../../../engine/auth/exclusive-request.ts";
-import { namedOperations } from "../../../engine/operations/event-operations.ts";
+import { beginExclusiveRequest } from "../../../engine/auth/exclusive-request.ts";
+import { eventOperationsByAclName } from "../../../engine/operations/event-operations.ts";
 import { firstDenial } from "../../../engine/operations/gate.ts";
-import type { Rules } from "../../../engine/auth/rule-set.ts";
-import { describeAccess, describeRoles, describeKeys } from "../../../engine/auth/rules.ts";
-import type { RuleNames } from "../../../engine/auth/rules.ts";
+import type { AclRules } from "../../../engine/auth/rule-set.ts";
+import { describeAccess, describeRoles, describeKeyRule } from "../../../engine/auth/rules.ts";
+import type { AclCommandCatalog } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
-import { topicRequests } from "../../../engine/operations/guarded-events.ts";
+import { topicAccessRequests } from "../../../engine/operations/guarded-events.ts";
 import { denialOf, takesFirstArgument } from "../access.ts";
 import {
   allCategories,
@@ -130,9 +130,9 @@ export const aclCommands = family(
  * Returns the names that ACL rules may use. These include operations that have no RESP command, and
  * Redis commands that CronosDB does not implement.
  */
-function ruleNames(table: CommandLookup): RuleNames {
+function ruleNames(table: CommandLookup): AclCommandCatalog {
   return {
-    isCommand: (name) => isAbsent(`+${name}`) || categoriesNamed(name, table).length > 0,
+    isCommand: (name) => isNoOpRule(`+${name}`) || categoriesNamed(name, table).length > 0,
     resolveAlias: (name) => table.find(Buffer.from(name, "latin1"))?.name.toLowerCase(),
     isCategory: (name) => isRuleCategory(name, table),
     takesFirstArgument: (name) => {
@@ -154,8 +154,8 @@ function ruleNames(table: CommandLookup): RuleNames {
  * empty if the name is unknown.
  */
 function categoriesNamed(name: string, table: CommandLookup): readonly (readonly string[])[] {
-  if (name === exclusiveRequest.command) return [exclusiveRequest.categories];
-  const operation = namedOperations.get(name);
+  if (name === beginExclusiveRequest.command) return [beginExclusiveRequest.categories];
+  const operation = eventOperationsByAclName.get(name);
   if (operation !== undefined) return [operation.rule.categories];
   const [command = "", subcommand, more] = name.split("|");
   const spec = table.find(Buffer.from(command, "latin1"));
@@ -183,10 +183,10 @@ function getUser({ server }: RespClient, args: readonly Buffer[], reply: ReplyWr
   });
 }
 
-function ruleTexts({ commands, keys, channels }: Rules): Record<keyof Rules, Uint8Array> {
+function ruleTexts({ commands, keys, channels }: AclRules): Record<keyof AclRules, Uint8Array> {
   return {
     commands: keyToBytes(commands.join(" ")),
-    keys: keyToBytes(keys.map(describeKeys).join(" ")),
+    keys: keyToBytes(keys.map(describeKeyRule).join(" ")),
     channels: keyToBytes(channels.map((pattern) => `&${pattern}`).join(" ")),
   };
 }
@@ -204,8 +204,8 @@ function cat({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
   }
   const all = withSecondWords(server.allCommands);
   const specs = all.filter((spec) => categoriesOf(spec).includes(category));
-  const operations = [...namedOperations.keys()].filter((each) => {
-    return namedOperations.get(each)?.rule.categories.includes(category);
+  const operations = [...eventOperationsByAclName.keys()].filter((each) => {
+    return eventOperationsByAclName.get(each)?.rule.categories.includes(category);
   });
   reply.value([...specs.map((spec) => spec.name.toLowerCase()), ...operations]);
 }
@@ -264,10 +264,10 @@ function dryDenial(
 ): Denial | undefined {
   const name = keyAt(words, 0);
   const args = words.slice(1);
-  const operation = namedOperations.get(name.toLowerCase());
+  const operation = eventOperationsByAclName.get(name.toLowerCase());
   if (operation !== undefined) {
     const namespace = session.namespaceName;
-    return firstDenial(account, topicRequests(operation, namespace, args.map(keyFromBytes)));
+    return firstDenial(account, topicAccessRequests(operation, namespace, args.map(keyFromBytes)));
   }
   const spec = server.table.find(argumentAt(words, 0));
   if (spec === undefined) throw new ReplyError(`ERR Command '${name}' not found`);

@@ -2,7 +2,7 @@
 import { must } from "../../../base/assert.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import type { WaitRequest } from "../../../engine/keys/key-waiters.ts";
+import type { KeyWaitRequest } from "../../../engine/keys/key-waiters.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
 import { isOutcomeUnknown } from "../../../sharding/links/own-shard.ts";
 import { checkAccess } from "../access.ts";
@@ -11,7 +11,7 @@ import type { RespClient } from "../command.ts";
 import { ReplyError, unblockedError } from "../reply-error.ts";
 import { argumentAt, keyAt } from "./arguments.ts";
 
-export interface BlockingCommand<T> extends Omit<WaitRequest<T>, "space" | "heldBy"> {
+export interface BlockingCommand<T> extends Omit<KeyWaitRequest<T>, "space" | "heldBy"> {
   /** Writes the reply. `result` is undefined after a timeout. */
   readonly answer: (result: T | undefined) => void;
   /**
@@ -85,7 +85,7 @@ export function startWait<T>(
   const { session, server, router } = client;
   const spec = must(client.lastCommand);
   const isWrite = spec.flags.includes("write");
-  const request: WaitRequest<T> = {
+  const request: KeyWaitRequest<T> = {
     ...command,
     space: () => session.keys().space,
     heldBy: () => server.clients.pause.holds(isWrite),

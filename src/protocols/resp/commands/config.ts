@@ -6,7 +6,7 @@ import { isError } from "../../../base/any-realm.ts";
 import { must } from "../../../base/assert.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
-import { ENTRIES_LIMIT } from "../../../engine/auth/access-log.ts";
+import { ACCESS_LOG_LENGTH_LIMIT } from "../../../engine/auth/access-log.ts";
 import { DATABASES } from "../../../models/namespaces/databases.ts";
 import { zeroCounts } from "../../clients.ts";
 import { checkAccess } from "../access.ts";
@@ -61,7 +61,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "acllog-max-len": {
     get: ({ accessLog }) => String(accessLog.lengthMax),
     set: ({ accessLog }, value) => {
-      accessLog.lengthMax = integerIn(value, 0, ENTRIES_LIMIT);
+      accessLog.lengthMax = integerIn(value, 0, ACCESS_LOG_LENGTH_LIMIT);
     },
   },
   appendfsync: fixed("always"),

@@ -21,7 +21,7 @@
 import { isCronosError } from "../../../base/errors.ts";
 import { withoutUndefined } from "../../../base/without-undefined.ts";
 import { checkDelay } from "../../../engine/events/check-delay.ts";
-import { settleIn } from "../../../engine/library/event-change.ts";
+import { settleDeliveryIn } from "../../../engine/library/event-change.ts";
 import type { EncodedOutcome } from "../../../engine/events/encoded-events.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { ackOutcome } from "../../../engine/events/nack-options.ts";
@@ -189,7 +189,7 @@ function settle(client: RespClient, wanted: Answer, reply: ReplyWriter): void | 
   // next commands of a pipeline run and join the same record.
   session.write((tx) => {
     const events = client.server.engine.eventsIn(tx, globalNamespace.id);
-    for (const id of ids) settleIn(events, id, wanted.outcome);
+    for (const id of ids) settleDeliveryIn(events, id, wanted.outcome);
   });
   return reply.integer(ids.size);
 }
@@ -218,7 +218,7 @@ function settleInside(
   const count = session.writeAtCommit((tx) => {
     const events = server.engine.eventsIn(tx, globalNamespace.id);
     try {
-      for (const id of ids) settleIn(events, id, outcome);
+      for (const id of ids) settleDeliveryIn(events, id, outcome);
     } catch (error) {
       throw new TransactionError(errorText(error));
     }

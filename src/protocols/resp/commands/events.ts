@@ -16,13 +16,16 @@
  * the session's namespace.
  */
 import { withoutUndefined } from "../../../base/without-undefined.ts";
-import { checkExpected, ExpectedIds } from "../../../engine/events/expected-ids.ts";
-import type { Expectation } from "../../../engine/events/expected-ids.ts";
+import {
+  checkDuplicatePrediction,
+  DuplicatePredictor,
+} from "../../../engine/events/expected-ids.ts";
+import type { DuplicatePrediction } from "../../../engine/events/expected-ids.ts";
 import type { PublishOptions } from "../../../engine/events/publish-api.ts";
 import { checkPublishOptions, isReplacing } from "../../../engine/events/publish-options.ts";
 import { guardedEvents } from "../../../engine/operations/guarded-events.ts";
-import { eventsEntry } from "../../../engine/operations/audit-texts.ts";
-import type { ChangeOfEvents } from "../../../engine/operations/audit-texts.ts";
+import { eventsAuditEntry } from "../../../engine/operations/audit-texts.ts";
+import type { AuditedEventChange } from "../../../engine/operations/audit-texts.ts";
 import type {
   EventsApi,
   EventSelector,
@@ -97,7 +100,8 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
   const expected = expectedOf(client, { topic, id, namespaceId });
   const receipt = client.session.writeAtCommit((tx) => {
     const published = engine.eventsIn(tx, namespaceId).publish(event, options);
-    if (expected !== undefined && !replace) checkExpected(expected, published.duplicate, event);
+    if (expected !== undefined && !replace)
+      checkDuplicatePrediction(expected, published.duplicate, event);
     return published;
   }, sizeOf(args));
   if (receipt !== undefined) return writeReceipt(reply, receipt, replace);
@@ -143,12 +147,12 @@ export function sizeOf(args: readonly Buffer[]): number {
 function expectedOf(
   { server, session }: RespClient,
   event: { readonly topic: string; readonly id: string; readonly namespaceId: number },
-): Expectation | undefined {
+): DuplicatePrediction | undefined {
   const { transaction } = session;
   if (transaction === undefined) return undefined;
   const { topic, id, namespaceId } = event;
   const isKnown = server.engine.isKnownEvent(topic, id, namespaceId);
-  return ExpectedIds.of(transaction).published(`${namespaceId} ${topic}`, id, isKnown);
+  return DuplicatePredictor.of(transaction).published(`${namespaceId} ${topic}`, id, isKnown);
 }
 
 /** Records, inside BEGIN, that the selected events will be cancelled or rescheduled at COMMIT. */
@@ -156,7 +160,7 @@ function expectChange({ session }: RespClient, selector: EventSelector): void {
   const { transaction, namespace } = session;
   if (transaction === undefined) return;
   const topic = `${namespace.id} ${selector.topic}`;
-  ExpectedIds.of(transaction).changed({ ...selector, topic });
+  DuplicatePredictor.of(transaction).changed({ ...selector, topic });
 }
 
 export function parseCancel(args: readonly Buffer[]) {
@@ -185,7 +189,7 @@ function reschedule(client: RespClient, args: readonly Buffer[], reply: ReplyWri
  */
 function change(
   client: RespClient,
-  wanted: Omit<ChangeOfEvents, "count">,
+  wanted: Omit<AuditedEventChange, "count">,
   reply: ReplyWriter,
 ): Done {
   const { account, server, session } = client;
@@ -193,7 +197,7 @@ function change(
   const { id, name: namespace } = session.namespace;
   const { selector, at } = wanted;
   const note = (count: number): void => {
-    const entry = eventsEntry({ ...wanted, count }, account);
+    const entry = eventsAuditEntry({ ...wanted, count }, account);
     if (entry !== false) void engine.users.changes.note(account, { ...entry, namespace });
   };
   const away = awayEvents(client, selector.topic);

@@ -2,7 +2,7 @@
  * Implements NAMESPACE, which manages the namespace tree and selects the connection's namespace.
  * Changes take effect immediately, and are not part of an open transaction.
  */
-import { usableNames } from "../../../engine/auth/namespace-access.ts";
+import { permittedNamespaces } from "../../../engine/auth/namespace-access.ts";
 import { listNamespaces, namespaceExistsIn } from "../../../models/namespaces/namespaces.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -94,7 +94,7 @@ function list({ session, account }: RespClient, args: readonly Buffer[], reply: 
   }
   const path = args[0] === undefined ? undefined : String(args[0]);
   const names = session.readApart((view) => listNamespaces(view, path));
-  reply.value(usableNames(names, path, account.access));
+  reply.value(permittedNamespaces(names, path, account.access));
 }
 
 /** A purge runs in many steps, so it cannot be part of a transaction. See in-transaction.ts. */

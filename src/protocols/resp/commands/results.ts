@@ -5,7 +5,7 @@
  *   EVENT.PROGRESS delivery text
  *   EVENT.RESULT topic id [BLOCK ms] [UPDATES n]
  */
-import { showsPayloads, withoutResult } from "../../../engine/operations/payload-rights.ts";
+import { maySeePayloads, redactResult } from "../../../engine/operations/payload-rights.ts";
 import type { EventResult } from "../../../models/events/results/event-results.ts";
 import type { RespClient } from "../command.ts";
 import { unblockedError } from "../reply-error.ts";
@@ -63,7 +63,7 @@ async function readResult(client: RespClient, args: readonly Buffer[], reply: Re
     client.cancelWait = undefined;
   }
   if (found === undefined) return reply.null();
-  const isShown = showsPayloads(client.account.access, "result", topic);
-  const { state, result, progress, updates, error } = isShown ? found : withoutResult(found);
+  const isShown = maySeePayloads(client.account.access, "result", topic);
+  const { state, result, progress, updates, error } = isShown ? found : redactResult(found);
   return reply.value({ state, result, progress, updates, error });
 }

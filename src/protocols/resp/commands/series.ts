@@ -12,7 +12,7 @@
  *
  * Times are integers in Unix nanoseconds. Read permissions come from InfluxQL's GRANT.
  */
-import { whileAllowed } from "../../../engine/auth/while-allowed.ts";
+import { iterateWhileAllowed } from "../../../engine/auth/while-allowed.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
@@ -54,7 +54,7 @@ function stream(client: RespClient, args: readonly Buffer[], reply: ReplyWriter)
   const from = token === undefined ? {} : { token };
   const items = seriesWork.streams.open({ text, database, ...from });
   const onChange = (listener: () => void): (() => void) => seriesAccess.onChange(listener);
-  const allowed = whileAllowed(items, { check, onChange });
+  const allowed = iterateWhileAllowed(items, { check, onChange });
   reply.text(SeriesFeeds.of(client).start(allowed, items.warnings()));
 }
 

@@ -1,8 +1,8 @@
 /** Implements SORT and SORT_RO. */
 import { keyAfterPrefix, keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { binary } from "../../../engine/auth/binary.ts";
-import { categoriesByName } from "../../../engine/operations/redis-categories.ts";
+import { toBinaryString } from "../../../engine/auth/binary.ts";
+import { redisCategoriesByCommand } from "../../../engine/operations/redis-categories.ts";
 import { sortKey, storeSort } from "../../../models/keys/sort.ts";
 import type { SortRequest } from "../../../models/keys/sort.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
@@ -111,8 +111,8 @@ function whyDenied({ account, session }: RespClient, command: string, pattern: s
   const begin = pattern.slice(0, star);
   const denial = account.access.denial({
     command,
-    categories: categoriesByName.get(command) ?? [],
-    namespaces: [binary(session.namespaceName)],
+    categories: redisCategoriesByCommand.get(command) ?? [],
+    namespaces: [toBinaryString(session.namespaceName)],
     keys: [],
     ranges: [{ begin, end: keyAfterPrefix(begin) }],
     reads: true,

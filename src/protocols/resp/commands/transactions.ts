@@ -11,7 +11,7 @@ import { isCronosError } from "../../../base/errors.ts";
 import type { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyFromBytes } from "../../../base/key.ts";
-import type { Session, Transactions } from "../../../engine/sessions/session.ts";
+import type { Session, TransactionControl } from "../../../engine/sessions/session.ts";
 import { checkToken, rememberDone } from "../../../models/commits/commit-tokens.ts";
 import { versionOfStamp } from "../../../shard/stamps.ts";
 import type { RespClient } from "../command.ts";
@@ -129,7 +129,7 @@ function begin(
   return undefined;
 }
 
-function transactionsOf({ router, session }: RespClient): Transactions {
+function transactionsOf({ router, session }: RespClient): TransactionControl {
   return router?.transactions ?? session;
 }
 

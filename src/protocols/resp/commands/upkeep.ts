@@ -2,7 +2,7 @@
  * Implements Redis' maintenance commands for snapshots, the slow log and memory. The snapshot
  * commands do nothing, because every acknowledged write is already on disk.
  */
-import { binary } from "../../../engine/auth/binary.ts";
+import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { bytesOfKey } from "../../../models/keys/generic.ts";
 import { countKeys } from "../../../models/keys/keys.ts";
 import type { KeyPositions, RespClient } from "../command.ts";
@@ -128,7 +128,7 @@ function stats(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter)
     ["total.allocated", server.memoryBytes()],
     ["clients.normal", ofClients],
   ];
-  if (account.access.mayEnter(binary(session.namespaceName))) {
+  if (account.access.mayEnter(toBinaryString(session.namespaceName))) {
     figures.push(["keys.count", countKeys(session.view(), session.keys().space)]);
   }
   reply.value(new Map(figures));

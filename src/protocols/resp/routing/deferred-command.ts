@@ -11,8 +11,8 @@
 import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
-import { ExpectedIds } from "../../../engine/events/expected-ids.ts";
-import type { Expectation } from "../../../engine/events/expected-ids.ts";
+import { DuplicatePredictor } from "../../../engine/events/expected-ids.ts";
+import type { DuplicatePrediction } from "../../../engine/events/expected-ids.ts";
 import { isReplacing } from "../../../engine/events/publish-options.ts";
 import type { AddedChange, RoutedChanges } from "../../../sharding/topics/routed-changes.ts";
 import { topicNameOf } from "../../../sharding/topics/topic-change.ts";
@@ -110,8 +110,8 @@ export class DeferredCommand {
     return added.find(({ change }) => change.mayFail);
   }
 
-  #expect(change: TopicChange, isKnown: boolean): Expectation | undefined {
-    const ids = ExpectedIds.of(this.#changes);
+  #expect(change: TopicChange, isKnown: boolean): DuplicatePrediction | undefined {
+    const ids = DuplicatePredictor.of(this.#changes);
     const topic = `${change.namespaceId} ${topicNameOf(change)}`;
     if ("selector" in change) ids.changed({ ...change.selector, topic });
     return change.kind === "publish" ? ids.published(topic, change.event.id, isKnown) : undefined;

@@ -2,7 +2,7 @@
 import { globPrefix } from "../../../base/glob.ts";
 import type { Key } from "../../../base/key.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
-import { allEnded } from "../../../engine/common/all-ended.ts";
+import { allSettledOrThrow } from "../../../engine/common/all-ended.ts";
 import type { KeyListSlice } from "../../../sharding/transactions/key-operations.ts";
 import { LockPlan, sliceAcrossShards } from "../../../sharding/keys/several-keys.ts";
 import { keyTypes } from "../../../models/keys/header.ts";
@@ -83,7 +83,7 @@ export async function onKeyspace(
     for (const shard of plan.shards) coordinator.use(shard, plan.isWrite);
     // Wait for all shards, or a part that is still pending at rollback would run outside the
     // transaction.
-    const all = await allEnded(plan.shards.map((shard) => parts.part(shard, command)));
+    const all = await allSettledOrThrow(plan.shards.map((shard) => parts.part(shard, command)));
     const failed = all.filter((each) => firstError([each]) !== undefined);
     // Abort an enclosing MULTI or BEGIN, which would otherwise commit the successful parts.
     if (plan.isWrite && failed.length > 0 && failed.length < all.length) {

@@ -3,7 +3,7 @@
  * the meta shard commits, but the other shards run their commands before that. So the outcome is
  * predicted on this process's copy of the tree, and the commit fails if the prediction was wrong.
  */
-import { namespaceIn } from "../../../engine/keys/assumed-namespace.ts";
+import { assumedNamespaceIn } from "../../../engine/keys/assumed-namespace.ts";
 import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { accessDenial } from "../access.ts";
@@ -46,7 +46,7 @@ export function foreseeNamespaces(
       if (!isUse(command) && !changesTree(command)) continue;
       session.within(tx, () => tryCommand(client, command));
       if (at >= first)
-        foreseen.set(at, [namespaceIn(tx, session.namespaceName), ...asked(tx, command)]);
+        foreseen.set(at, [assumedNamespaceIn(tx, session.namespaceName), ...asked(tx, command)]);
     }
   });
   session.enterNamespace(namespaceName);
@@ -64,7 +64,9 @@ function tryCommand(client: RespClient, { spec, args }: SentCommand): void {
 
 function asked(tx: Transaction, command: SentCommand): AssumedNamespace[] {
   try {
-    return nameOf(command) === "namespace|use" ? [namespaceIn(tx, String(command.args[1]))] : [];
+    return nameOf(command) === "namespace|use"
+      ? [assumedNamespaceIn(tx, String(command.args[1]))]
+      : [];
   } catch {
     // The path is malformed, so the outcome does not depend on the tree.
     return [];

@@ -9,7 +9,7 @@
  * see messages.ts and hold-if-overtaking.ts.
  */
 import { META_SHARD } from "../../../cluster/slot-map.ts";
-import type { Transactions } from "../../../engine/sessions/session.ts";
+import type { TransactionControl } from "../../../engine/sessions/session.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { CrossShardWaits } from "../../../sharding/keys/spread-waits.ts";
 import { isMapOutdated } from "../../../sharding/placement/routes.ts";
@@ -73,7 +73,7 @@ export class Router implements CommandRouter {
     this.#executor = new CommandExecutor(client, host);
   }
 
-  get transactions(): Transactions {
+  get transactions(): TransactionControl {
     return this.#executor.state.parts.coordinator;
   }
 

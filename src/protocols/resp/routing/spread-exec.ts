@@ -13,7 +13,7 @@
 import { must } from "../../../base/assert.ts";
 import { orUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
-import { namespaceIn } from "../../../engine/keys/assumed-namespace.ts";
+import { assumedNamespaceIn } from "../../../engine/keys/assumed-namespace.ts";
 import {
   unknownToAborted,
   abortToNotRun,
@@ -290,7 +290,7 @@ export class SpreadExec {
       },
       coordinator,
     } = this.#parts;
-    const isNew = assumed && namespaceIn(coordinator.tip, assumed.name).id !== assumed.id;
+    const isNew = assumed && assumedNamespaceIn(coordinator.tip, assumed.name).id !== assumed.id;
     return this.#usesBuckets && spec.group === "document" && isNew !== true;
   }
 

@@ -1,5 +1,5 @@
 /** Parses the arguments of EVAL, EVALSHA and FCALL, and writes the script's result. */
-import { countedField } from "../../../engine/scripts/redis-library.ts";
+import { errorCountedField } from "../../../engine/scripts/redis-library.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import { Table } from "../../../lua/runtime/values.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
@@ -40,7 +40,7 @@ export function scriptCallOf(
 export function writeResult(result: Value, reply: ReplyWriter, version: RespVersion): boolean {
   const { onError } = reply;
   const hasFailed = result instanceof Table && typeof result.get("err") === "string";
-  if (hasFailed && result.get(countedField) === true) reply.onError = undefined;
+  if (hasFailed && result.get(errorCountedField) === true) reply.onError = undefined;
   try {
     luaToReply(result, { reply, version });
   } finally {

@@ -3,7 +3,7 @@
  * because this server wrote it.
  */
 import { latin1Of } from "../../../base/buffer-view.ts";
-import { countedField } from "../../../engine/scripts/redis-library.ts";
+import { errorCountedField } from "../../../engine/scripts/redis-library.ts";
 import { allocate } from "../../../lua/runtime/meter.ts";
 import { toNumber } from "../../../lua/runtime/numbers.ts";
 import { STRING_BYTES } from "../../../lua/runtime/operators.ts";
@@ -34,7 +34,7 @@ function read(input: Input): Value {
     case "+":
       return new Table().set("ok", latin1Of(bytes, at + 1, end));
     case "-":
-      return new Table().set("err", latin1Of(bytes, at + 1, end)).set(countedField, true);
+      return new Table().set("err", latin1Of(bytes, at + 1, end)).set(errorCountedField, true);
     case "_":
       return undefined;
     case "#":

@@ -4,7 +4,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import { bufferView } from "../../../base/buffer-view.ts";
-import { tooManyItems } from "../../../engine/operations/item-limit.ts";
+import { tooManyItemsError } from "../../../engine/operations/item-limit.ts";
 import type { ScriptHost } from "../../../engine/scripts/redis-library.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { accessDenial, refuse } from "../access.ts";
@@ -145,7 +145,8 @@ export class ScriptCommands implements ScriptHost {
       throw new ReplyError(`ERR ${name} command is not allowed with BLOCK option from scripts`);
     }
     const { commandItemsMax: max = 0 } = client.server.engine;
-    const excess = args.length > max && tooManyItems(spec.name, countItems(spec, args.length), max);
+    const excess =
+      args.length > max && tooManyItemsError(spec.name, countItems(spec, args.length), max);
     if (excess) throw excess;
     admitInScript(client, command, this);
   }
