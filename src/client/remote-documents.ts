@@ -6,11 +6,11 @@
 import { CronosError } from "../base/errors.ts";
 import type {
   BucketCall,
-  CallName,
+  BucketCallName,
   ChangeBatch,
   DocumentBatch,
   DocumentSource,
-  ReadingCall,
+  BucketCursorCall,
 } from "../engine/documents/library/document-source.ts";
 import { isWritingCall } from "../engine/operations/document-operations.ts";
 import { encodeData } from "../protocols/grpc/messages/data-values.ts";
@@ -35,11 +35,15 @@ export class RemoteDocuments implements DocumentSource {
     this.#watches = watches;
   }
 
-  call(call: BucketCall<CallName>): Promise<Buffer | undefined> {
+  call(call: BucketCall<BucketCallName>): Promise<Buffer | undefined> {
     return callDocuments(this.#calls, this.#namespace, call);
   }
 
-  async *read({ bucket, operation, args }: ReadingCall): AsyncGenerator<DocumentBatch, undefined> {
+  async *read({
+    bucket,
+    operation,
+    args,
+  }: BucketCursorCall): AsyncGenerator<DocumentBatch, undefined> {
     const name = operation === "find" ? "QueryDocuments" : "AggregateDocuments";
     const request = requestOf(this.#namespace, bucket, args);
     const rpc = { service: "DataService", name } as const;
@@ -84,7 +88,7 @@ type Calls = Pick<RemoteCalls, "call">;
 export async function callDocuments(
   calls: Calls,
   namespace: string,
-  { bucket, operation, args }: BucketCall<CallName>,
+  { bucket, operation, args }: BucketCall<BucketCallName>,
 ): Promise<Buffer | undefined> {
   const request = { operation: `bucket.${operation}`, ...requestOf(namespace, bucket, args) };
   const { bytes } = await calls.call<DataValueMessage>("DataService", "Call", request);

@@ -5,13 +5,13 @@
 import { once } from "node:events";
 import type { Metadata } from "@grpc/grpc-js";
 import { isWritingQuery } from "../engine/operations/series-operations.ts";
-import { interrupted } from "../engine/series/results/query-registry.ts";
+import { queryInterruptedError } from "../engine/series/results/query-registry.ts";
 import type { QueryEvent } from "../engine/series/results/query-result.ts";
 import type {
   SeriesSource,
-  SourceItem,
-  SourceQuery,
-  SourceStream,
+  SeriesSourceStreamItem,
+  SeriesSourceQuery,
+  SeriesSourceStreamRequest,
 } from "../engine/series/statements/series-api.ts";
 import { errorOfFailure } from "../protocols/grpc/messages/grpc-status.ts";
 import {
@@ -42,7 +42,7 @@ export function remoteSeries(calls: RemoteCalls): SeriesSource {
 
 async function* runQuery(
   calls: RemoteCalls,
-  request: SourceQuery,
+  request: SeriesSourceQuery,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<QueryEvent, void, undefined> {
   const rpc = { service: "DataService", name: "QuerySeries" } as const;
@@ -52,7 +52,7 @@ async function* runQuery(
       yield eventOf(part as QuerySeriesPartMessage);
     }
   } catch (error) {
-    throw signal?.aborted === true ? interrupted() : error;
+    throw signal?.aborted === true ? queryInterruptedError() : error;
   }
 }
 
@@ -60,7 +60,7 @@ async function* runQuery(
  * Starts a StreamSeries call. `opened` resolves with the token of the start position. An older
  * server sends none, so it is then the requested token or "".
  */
-function callStream(calls: RemoteCalls, { token = "", ...query }: SourceStream) {
+function callStream(calls: RemoteCalls, { token = "", ...query }: SeriesSourceStreamRequest) {
   const stream = calls.read("DataService", "StreamSeries", { query: queryMessage(query), token });
   const parts: AsyncIterator<object> = stream[Symbol.asyncIterator]();
   // Start reading now, so that an error before the caller's first read is not lost.
@@ -79,8 +79,8 @@ function callStream(calls: RemoteCalls, { token = "", ...query }: SourceStream) 
  */
 async function openStream(
   calls: RemoteCalls,
-  request: SourceStream,
-): Promise<AsyncIterableIterator<SourceItem, undefined>> {
+  request: SeriesSourceStreamRequest,
+): Promise<AsyncIterableIterator<SeriesSourceStreamItem, undefined>> {
   const first = callStream(calls, request);
   let token = await first.opened.catch((failure: unknown) => {
     throw errorOfFailure(failure);
@@ -94,7 +94,7 @@ async function openStream(
     );
     return call;
   };
-  const decode = (part: object): SourceItem => {
+  const decode = (part: object): SeriesSourceStreamItem => {
     const item = itemOf(part as StreamSeriesPartMessage);
     token = item.token;
     return item;

@@ -15,7 +15,7 @@ import type { AsyncTransact } from "./library/async-transaction.ts";
 import type { EmbeddedDatabase } from "./library/checked-database.ts";
 import { RunningTransactions } from "./library/running-transactions.ts";
 import type { SeriesAccess } from "./operations/series-access.ts";
-import type { SeriesKeys } from "./series/access/series-keys.ts";
+import type { SeriesApiKeys } from "./series/access/series-keys.ts";
 import type { SeriesUsers } from "./series/access/series-users.ts";
 import type { Users } from "./auth/users.ts";
 import type { AdminService } from "./admin/admin-service.ts";
@@ -46,10 +46,10 @@ import { globalNamespace } from "./common/session-namespace.ts";
 import type { Scripts } from "./scripts/scripts.ts";
 import type { Session } from "./sessions/session.ts";
 import type { QueryService } from "./series/statements/query-service.ts";
-import { localSeries } from "./series/statements/local-series.ts";
+import { localSeriesSource } from "./series/statements/local-series.ts";
 import { seriesApi } from "./series/statements/series-api.ts";
 import type { SeriesApi } from "./series/statements/series-api.ts";
-import type { SeriesWork } from "./series/standing/series-work.ts";
+import type { SeriesTasks } from "./series/standing/series-work.ts";
 import type { SeriesModels } from "./series/state/series-models.ts";
 import type { SeriesWriteService } from "./series/results/write-service.ts";
 import type { EngineSettings } from "./common/settings.ts";
@@ -84,12 +84,12 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   readonly seriesModels: SeriesModels;
   readonly seriesWrites: SeriesWriteService;
   readonly seriesUsers: SeriesUsers;
-  readonly seriesKeys: SeriesKeys;
+  readonly seriesKeys: SeriesApiKeys;
   /** Checks permissions on time series. */
   readonly seriesAccess: SeriesAccess;
   readonly queries: QueryService;
   /** Runs the continuous queries, streams, subscriptions and bindings of time series. */
-  readonly seriesWork: SeriesWork;
+  readonly seriesWork: SeriesTasks;
   /** The document service, which callers use through a session. */
   readonly documents: Documents;
   /** Runs the bindings that turn a topic's events into document writes. */
@@ -305,7 +305,7 @@ export class Engine implements EmbeddedDatabase, StatsSource {
   series(database: string): SeriesApi {
     this.#transactor.checkOutside();
     const { seriesWrites: writes, queries, seriesWork } = this;
-    return seriesApi(localSeries({ writes, queries, streams: seriesWork.streams }), database);
+    return seriesApi(localSeriesSource({ writes, queries, streams: seriesWork.streams }), database);
   }
 
   /** Writes the deduplication index and flushes the memtable, so that the next start is fast. */

@@ -13,7 +13,7 @@ import { unrestrictedUserState } from "../engine/auth/access.ts";
 import { adminRequest } from "../engine/auth/admin-request.ts";
 import { toBinaryString } from "../engine/auth/binary.ts";
 import { passwordsDiffer } from "../engine/auth/logins.ts";
-import { isOfSeriesAlone } from "../engine/series/access/series-users.ts";
+import { isSeriesOnlyUser } from "../engine/series/access/series-users.ts";
 import type { Account, Users } from "../engine/auth/users.ts";
 import { defaultUser, isPasswordless } from "../engine/auth/users.ts";
 import { formatListenAddress, isLoopback } from "./config/listen-address.ts";
@@ -91,7 +91,7 @@ function warnOfOpenDefault(users: Users, { requiresAuth }: ServerConfig, warn: W
   const { access } = users.default;
   if (!isPasswordless(users.default) || !access.isAdministrator) return;
   const others = users.all.filter(({ name, access: { state } }) => {
-    return name !== defaultUser && !(requiresAuth && isOfSeriesAlone(state));
+    return name !== defaultUser && !(requiresAuth && isSeriesOnlyUser(state));
   });
   if (others.length === 0) return;
   warn(

@@ -9,7 +9,7 @@ import type {
   InsertResult,
   UpdateResult,
 } from "../../src/engine/documents/documents-api.ts";
-import { atOnce } from "../../src/engine/documents/soon.ts";
+import { expectSync } from "../../src/engine/documents/soon.ts";
 import type { Session } from "../../src/engine/sessions/session.ts";
 import type { MemoryLog } from "../../src/log/memory/memory-log.ts";
 import { mongoCodeOf } from "../../src/mql/mql-error.ts";
@@ -53,7 +53,7 @@ export async function documentsDatabase(
         await documents.find(session.context, { bucket: from, filter: documentOf(filter) }),
       );
     },
-    cursor: (request = {}) => atOnce(documents.find(session.context, { bucket, ...request })),
+    cursor: (request = {}) => expectSync(documents.find(session.context, { bucket, ...request })),
     update: async (filter, update, isMulti = true) => {
       const change = { filter: documentOf(filter), update: bson(update) as BsonArray, isMulti };
       return documents.update(session.context, { bucket, ...change });

@@ -1,7 +1,7 @@
 /** Patches all databases in this process to use the bucket layout selected in test-layout.ts. */
 import { must } from "../../src/base/assert.ts";
 import { Documents } from "../../src/engine/documents/documents.ts";
-import { afterwards } from "../../src/engine/documents/soon.ts";
+import { andThen } from "../../src/engine/documents/soon.ts";
 import { bucketsInPipeline } from "../../src/engine/operations/pipeline-needs.ts";
 import type { CallContext } from "../../src/engine/sessions/call-context.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
@@ -29,20 +29,20 @@ function keepUniqueWhole(): void {
   };
   Documents.prototype.createIndexesWithin = function (context, request) {
     const moved = gather(this, context, hasUnique(request.indexes) ? request.bucket : "");
-    return afterwards(moved, () => createIndexesWithin.call(this, context, request));
+    return andThen(moved, () => createIndexesWithin.call(this, context, request));
   };
   Documents.prototype.beginIndexes = function (context, bucket, indexes) {
     const moved = gather(this, context, hasUnique(indexes) ? bucket : "");
-    return afterwards(moved, () => beginIndexes.call(this, context, bucket, indexes));
+    return andThen(moved, () => beginIndexes.call(this, context, bucket, indexes));
   };
   Documents.prototype.changeIndex = function (context, bucket, change) {
     const moved = gather(this, context, change.preparesUnique === true ? bucket : "");
-    return afterwards(moved, () => changeIndex.call(this, context, bucket, change));
+    return andThen(moved, () => changeIndex.call(this, context, bucket, change));
   };
   Documents.prototype.aggregate = function (context, request) {
     const last = request.pipeline.filter((stage) => stage instanceof Map && stage.has("$out"));
     const moved = gather(this, context, bucketsInPipeline(last)[0]?.bucket ?? "");
-    return afterwards(moved, () => aggregate.call(this, context, request));
+    return andThen(moved, () => aggregate.call(this, context, request));
   };
 }
 

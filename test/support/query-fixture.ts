@@ -7,7 +7,7 @@ import { Users } from "../../src/engine/auth/users.ts";
 import { executeSelect } from "../../src/influxql/execute-select.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";
 import { SeriesAccess } from "../../src/engine/operations/series-access.ts";
-import { SeriesKeys } from "../../src/engine/series/access/series-keys.ts";
+import { SeriesApiKeys } from "../../src/engine/series/access/series-keys.ts";
 import { openSeriesModels } from "../../src/engine/series/state/series-models.ts";
 import type { SeriesModels } from "../../src/engine/series/state/series-models.ts";
 import { QueryMemory } from "../../src/engine/series/results/query-memory.ts";
@@ -15,7 +15,7 @@ import { QueryService } from "../../src/engine/series/statements/query-service.t
 import type { SelectExecutor } from "../../src/engine/series/statements/select-statements.ts";
 import type { QueryRequest } from "../../src/engine/series/statements/statement-run.ts";
 import type { QueryLimits } from "../../src/engine/common/settings.ts";
-import { statisticsOf } from "../../src/engine/series/show/server-figures.ts";
+import { seriesStatistics } from "../../src/engine/series/show/server-figures.ts";
 import { SeriesWriteService } from "../../src/engine/series/results/write-service.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { jsonDocument } from "../../src/protocols/http/influx/encode-json.ts";
@@ -46,7 +46,7 @@ export async function openQueryFixture(
   const writes = new SeriesWriteService({ shard, clock, models });
   const random = new SeededRandom(1);
   const users = new Users(shard, random);
-  const keys = new SeriesKeys({ shard, random, models });
+  const keys = new SeriesApiKeys({ shard, random, models });
   const access = new SeriesAccess({ users, keys, catalog: models.catalog, clock });
   const queries: QueryService = new QueryService({
     ...parts,
@@ -57,7 +57,7 @@ export async function openQueryFixture(
     write: (request) => writes.write(request),
     limits: { ...queryLimits(defaultEngineSettings), ...limits },
     memory: new QueryMemory(limits.memoryBytes ?? 0),
-    stats: () => statisticsOf(models, queries.registry),
+    stats: () => seriesStatistics(models, queries.registry),
     diagnostics: () => [],
   });
   const write = async (text: string): Promise<void> => {

@@ -1,7 +1,7 @@
 /** An in-memory database for InfluxQL tests, with a simulated clock and recorded warnings. */
 import { open } from "../../src/engine/open/open.ts";
 import type { MemoryDatabase } from "../../src/engine/open/open.ts";
-import { localAsker } from "../../src/engine/series/results/query-asker.ts";
+import { localQueryCaller } from "../../src/engine/series/results/query-asker.ts";
 import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";
 import { jsonDocument } from "../../src/protocols/http/influx/encode-json.ts";
@@ -35,7 +35,7 @@ export async function openSeriesEngine(sendPoints?: SendPoints): Promise<SeriesE
     for (let turns = 0; turns < 20; turns++) await turn();
   };
   const ask = async (text: string, user?: string): Promise<string> => {
-    const asker = { ...localAsker, user };
+    const asker = { ...localQueryCaller, user };
     const rest = { database: "db", policy: "", isReadOnly: false, chunkRows: 1000, asker };
     const events = engine.queries.run({ statements: parseQuery(text), text, ...rest });
     let json = "";

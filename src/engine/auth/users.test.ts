@@ -7,7 +7,7 @@ import { openTestShard } from "../../../test/support/test-shard.ts";
 import { unrestrictedUserState, newUserState } from "./access.ts";
 import { describeAccess } from "./rules.ts";
 import { userPrincipal } from "../series/access/series-principal.ts";
-import { isOfSeriesAlone } from "../series/access/series-users.ts";
+import { isSeriesOnlyUser } from "../series/access/series-users.ts";
 import { Users } from "./users.ts";
 import type { Account } from "./users.ts";
 
@@ -138,7 +138,7 @@ test("Users: selectors are stored, and are dropped when the rules are replaced",
   const shown = (): string => describeAccess(users.find("bob")?.access.state ?? newUserState);
   await users.update("bob", (before = newUserState) => ({ ...before, noPassword: true }));
   assert.match(shown(), / -@all \(~a resetchannels -@all \+get\)$/);
-  assert.equal(isOfSeriesAlone(users.find("bob")?.access.state ?? newUserState), false);
+  assert.equal(isSeriesOnlyUser(users.find("bob")?.access.state ?? newUserState), false);
   await users.update("bob", (before = newUserState) => ({
     ...before,
     commands: ["-@all", "+@read"],

@@ -27,18 +27,18 @@ import { StepCursor } from "./document-cursor.ts";
 import type { AggregateRequest, DocumentCursor, MaybePromise } from "./documents-api.ts";
 import { vectorResults } from "./find-vectors.ts";
 import type { VectorParts } from "./find-vectors.ts";
-import type { Source } from "./views.ts";
-import { writeResults } from "./write-results.ts";
-import { distinctIn } from "./read-documents.ts";
-import type { ReadParts } from "./read-documents.ts";
-import { queryContext, Selection } from "./selection.ts";
+import type { ResolvedBucket } from "./views.ts";
+import { writePipelineOutput } from "./write-results.ts";
+import { collectDistinctValues } from "./read-documents.ts";
+import type { DocumentReadParts } from "./read-documents.ts";
+import { queryContext, DocumentSelection } from "./selection.ts";
 import type { SelectionContext } from "./selection.ts";
 import { StepReader } from "./step-reader.ts";
 import type { UpdateParts } from "./update-documents.ts";
-import { sourceOf, tooDeep, VIEW_DEPTH_MAX, withoutView } from "./views.ts";
+import { resolveViews, viewDepthError, VIEW_DEPTH_MAX, expandView } from "./views.ts";
 
 export function aggregate(
-  given: ReadParts & UpdateParts,
+  given: DocumentReadParts & UpdateParts,
   context: CallContext,
   request: AggregateRequest,
 ): MaybePromise<DocumentCursor> {
@@ -52,7 +52,7 @@ export function aggregate(
   const reader = new StepReader<Buffer>({ ...parts, context, open, maxTimeMs });
   const { end } = pipeline;
   if (end === undefined || stages.length === 0) return new StepCursor(reader, { use, memory });
-  return writeResults(parts, context, {
+  return writePipelineOutput(parts, context, {
     reader,
     end,
     environment,
@@ -66,7 +66,7 @@ export function aggregate(
  * Returns the distinct values in the results of a pipeline. This implements distinct() on a view.
  */
 export function distinctResults(
-  given: ReadParts & UpdateParts,
+  given: DocumentReadParts & UpdateParts,
   context: CallContext,
   request: AggregateRequest & { readonly path: string },
 ): MaybePromise<BsonArray> {
@@ -75,12 +75,12 @@ export function distinctResults(
   const compiled = compileAggregate(parts, context, request);
   const run = new PipelineRun(parts, context, { request, ...compiled });
   const { collation } = compiled.environment;
-  return distinctIn(parts, (view) => run.documents(view), { path, collation });
+  return collectDistinctValues(parts, (view) => run.documents(view), { path, collation });
 }
 
 /** Scans a bucket on behalf of a stage such as $lookup whose pipeline runs on another shard. */
 export function scanDocuments(
-  parts: ReadParts,
+  parts: DocumentReadParts,
   context: CallContext,
   request: ScanRequest,
 ): DocumentCursor {
@@ -116,17 +116,17 @@ export interface CompiledAggregate {
 }
 
 export function compileAggregate(
-  parts: ReadParts,
+  parts: DocumentReadParts,
   context: CallContext,
   request: AggregateRequest,
 ): CompiledAggregate {
   const { buckets } = parts;
   const { bucket: name } = request;
   const namespace = name === "" ? undefined : buckets.namespaceOf(context);
-  const source = namespace && sourceOf(buckets, context.view(), { namespace, name });
-  const asked = source === undefined ? request : withoutView(request, source);
+  const source = namespace && resolveViews(buckets, context.view(), { namespace, name });
+  const asked = source === undefined ? request : expandView(request, source);
   const searchIndexesOf = (other: string): SearchIndexes | undefined => {
-    const found = namespace && sourceOf(buckets, context.view(), { namespace, name: other });
+    const found = namespace && resolveViews(buckets, context.view(), { namespace, name: other });
     return found?.pipeline === undefined ? indexesOf(found?.bucket) : undefined;
   };
   const own = queryContext(parts, source?.bucket, asked);
@@ -143,7 +143,7 @@ function indexesOf(bucket: Bucket | undefined): SearchIndexes | undefined {
  * Returns true if the pipeline reads no fields, like the pipeline that drivers send for
  * countDocuments().
  */
-export function onlyCounts({ start }: Pipeline): boolean {
+export function isCountOnlyPipeline({ start }: Pipeline): boolean {
   return start.kind === "documents" && start.fields?.size === 0;
 }
 
@@ -187,14 +187,14 @@ class PipelineRun {
     const { environment, request, pipeline } = this.#options;
     const { start } = pipeline;
     if (start.kind === "none") return [];
-    if (start.kind === "special") return this.#special(view, start.stage, start.argument);
+    if (start.kind === "special") return this.#statsStage(view, start.stage, start.argument);
     if (start.kind === "vectors") {
       const current = { images: this.#parts.images, context: this.#context };
       return vectorResults(view, start.query, { bucket: this.#bucket, environment, current });
     }
     const { hint } = request;
-    const selection = new Selection(this.#bucket, { ...start, hint }, environment);
-    return onlyCounts(pipeline) ? selection.matches(view) : selection.documents(view);
+    const selection = new DocumentSelection(this.#bucket, { ...start, hint }, environment);
+    return isCountOnlyPipeline(pipeline) ? selection.matches(view) : selection.documents(view);
   }
 
   /**
@@ -205,7 +205,7 @@ class PipelineRun {
     return {
       searchVectors: ({ database = own, collection: name }, query) => {
         const namespace = this.#namespaceOf(view, database);
-        const source = namespace && this.#sourceHere(view, namespace, name);
+        const source = namespace && this.#localSource(view, namespace, name);
         // A view has no indexes.
         const bucket = source?.pipeline === undefined ? source?.bucket : undefined;
         return vectorResults(view, query, { bucket, environment: this.#options.environment });
@@ -213,12 +213,12 @@ class PipelineRun {
       find: ({ database = own, collection: name }, node = { kind: "always" }) => {
         const namespace = this.#namespaceOf(view, database);
         if (namespace === undefined) return [];
-        const source = this.#sourceHere(view, namespace, name);
+        const source = this.#localSource(view, namespace, name);
         const { bucket, pipeline } = source;
         const environment = { ...this.#options.environment, searchIndexes: indexesOf(bucket) };
         const filter = node.kind === "always" ? undefined : filterOf(node, environment);
         if (pipeline !== undefined) {
-          if (depth === VIEW_DEPTH_MAX) throw tooDeep();
+          if (depth === VIEW_DEPTH_MAX) throw viewDepthError();
           const sources = this.#sources(view, depth + 1, namespace.name);
           return this.#viewDocuments(view, { bucket, pipeline, filter, sources });
         }
@@ -231,9 +231,9 @@ class PipelineRun {
    * Resolves a source and checks that it is on this shard, because a bucket may move between
    * routing and the first read.
    */
-  #sourceHere(view: ReadView, namespace: SessionNamespace, name: string): Source {
+  #localSource(view: ReadView, namespace: SessionNamespace, name: string): ResolvedBucket {
     const { buckets } = this.#parts;
-    const source = sourceOf(buckets, view, { namespace, name });
+    const source = resolveViews(buckets, view, { namespace, name });
     if (source.bucket && !isOnlyOn(source.bucket, buckets.shard)) throw bucketAway(name);
     return source;
   }
@@ -244,7 +244,7 @@ class PipelineRun {
     const { start, run } = compilePipeline(pipeline, environment);
     let input: Steps<Buffer | BsonDocument> = [];
     if (start.kind === "documents")
-      input = new Selection(bucket, start, environment).documents(view);
+      input = new DocumentSelection(bucket, start, environment).documents(view);
     if (start.kind === "vectors") input = vectorResults(view, start.query, { bucket, environment });
     const documents = run(input, sources);
     for (const document of filter === undefined ? documents : matching(documents, filter)) {
@@ -259,7 +259,7 @@ class PipelineRun {
   }
 
   /** Runs $collStats or $indexStats, which describe the bucket instead of reading its documents. */
-  #special(view: ReadView, stage: string, argument: BsonValue): Steps<BsonDocument> {
+  #statsStage(view: ReadView, stage: string, argument: BsonValue): Steps<BsonDocument> {
     const { request } = this.#options;
     const bucket = this.#bucket;
     const fullName = `${this.#context.namespaceName}.${request.bucket}`;

@@ -13,10 +13,10 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import { noBucket } from "./buckets.ts";
+import { bucketNotFoundError } from "./buckets.ts";
 import type { Buckets } from "./buckets.ts";
 import type { BucketInfo, BucketOptions } from "./documents-api.ts";
-import { isView, viewOf } from "./view-definition.ts";
+import { notSupportedOnViewError, viewDefinitionOf } from "./view-definition.ts";
 import type { ViewDefinition } from "./view-definition.ts";
 import { checkView } from "./views.ts";
 
@@ -31,7 +31,7 @@ export class BucketDefinitions {
   createBucket(context: CallContext, name: string, options: BucketOptions = {}): void {
     const settings = settingsOf(options);
     const namespace = this.#buckets.namespaceToWrite(context);
-    const view = viewOf(settings);
+    const view = viewDefinitionOf(settings);
     context.write((tx) => {
       const bucket = this.#buckets.findAny(tx, namespace, name);
       if (bucket === undefined) {
@@ -54,7 +54,7 @@ export class BucketDefinitions {
       for (let behind: string | undefined = on; behind !== undefined;) {
         if (behind === name) return true;
         const bucket = this.#buckets.findAny(view, namespace, behind);
-        behind = bucket && viewOf(bucket.settings)?.viewOn;
+        behind = bucket && viewDefinitionOf(bucket.settings)?.viewOn;
       }
       return false;
     };
@@ -78,7 +78,8 @@ export class BucketDefinitions {
   changeBucket(context: CallContext, name: string, options: BucketOptions): void {
     const given = Object.entries(options).filter(([, value]) => value !== undefined);
     this.#write(context, name, (tx, bucket) => {
-      if (viewOf(bucket.settings) !== undefined) throw isView(`${context.namespaceName}.${name}`);
+      if (viewDefinitionOf(bucket.settings) !== undefined)
+        throw notSupportedOnViewError(`${context.namespaceName}.${name}`);
       const now = { ...bucket.settings, ...Object.fromEntries(given) };
       const settings = settingsOf(now);
       this.#buckets.catalog.save(tx, { ...bucket, settings });
@@ -113,7 +114,7 @@ export class BucketDefinitions {
     const namespace = context.namespace;
     context.write((tx) => {
       const bucket = this.#buckets.catalog.find(tx, namespace.id, name);
-      if (bucket === undefined) throw noBucket(`${namespace.name}.${name}`);
+      if (bucket === undefined) throw bucketNotFoundError(`${namespace.name}.${name}`);
       if (!bucket.isRemoved) throw mqlError("IllegalOperation", `Bucket '${name}' is not removed`);
       this.#buckets.drop(tx, namespace, bucket);
     });
@@ -131,7 +132,7 @@ export class BucketDefinitions {
     const target = this.#buckets.namespaceToWrite(context, to.namespace);
     this.#write(context, name, (tx, bucket) => {
       const namespace = { id: bucket.namespaceId, name: context.namespaceName };
-      if (viewOf(bucket.settings) !== undefined) {
+      if (viewDefinitionOf(bucket.settings) !== undefined) {
         const text = `cannot rename view: ${namespace.name}.${name}`;
         throw mqlError("CommandNotSupportedOnView", text);
       }
@@ -179,7 +180,7 @@ export class BucketDefinitions {
     const fullName = `${context.namespaceName}.${name}`;
     context.write((tx) => {
       const bucket = namespace && this.#buckets.findAny(tx, namespace, name);
-      if (bucket === undefined) throw noBucket(fullName);
+      if (bucket === undefined) throw bucketNotFoundError(fullName);
       work(tx, bucket);
     });
   }

@@ -28,18 +28,18 @@ import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { DocumentRouter } from "./document-calls.ts";
 import { DocumentLocks } from "./document-locks.ts";
-import type { DocumentUse } from "./document-use.ts";
-import type { KeyChange } from "./documents-api.ts";
+import type { DocumentUsage } from "./document-use.ts";
+import type { ShardKeyChange } from "./documents-api.ts";
 import { rowOfChange, UncommittedChanges } from "./uncommitted-changes.ts";
-import type { VectorImages } from "./vector-images.ts";
-import { isView, viewOf } from "./view-definition.ts";
+import type { VectorIndexCache } from "./vector-images.ts";
+import { notSupportedOnViewError, viewDefinitionOf } from "./view-definition.ts";
 
 export interface BucketsParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly changes: ChangeLog;
-  readonly images: VectorImages;
-  readonly use: DocumentUse;
+  readonly images: VectorIndexCache;
+  readonly use: DocumentUsage;
   /** Called when definitions have changed. */
   readonly onChanged: () => void;
   /** Called when document writes have become durable. */
@@ -98,7 +98,7 @@ export class Buckets {
     };
     const namespace = find();
     if (namespace !== undefined) return namespace;
-    if (this.shard !== 0) throw noBucket(name);
+    if (this.shard !== 0) throw bucketNotFoundError(name);
     return context.writeApart((tx) => {
       context.namespaces.create(tx, name);
       return context.namespaces.find(tx, name);
@@ -115,8 +115,8 @@ export class Buckets {
 
   findIn(view: ReadView, namespace: SessionNamespace, name: string): Bucket | undefined {
     const bucket = this.findAny(view, namespace, name);
-    if (bucket !== undefined && viewOf(bucket.settings) !== undefined) {
-      throw isView(`${namespace.name}.${name}`);
+    if (bucket !== undefined && viewDefinitionOf(bucket.settings) !== undefined) {
+      throw notSupportedOnViewError(`${namespace.name}.${name}`);
     }
     return bucket;
   }
@@ -131,7 +131,7 @@ export class Buckets {
   /** Like find(), but throws NamespaceNotFound if the bucket does not exist. */
   get(view: ReadView, context: CallContext, name: string): Bucket {
     const bucket = this.find(view, context, name);
-    if (bucket === undefined) throw noBucket(`${context.namespaceName}.${name}`);
+    if (bucket === undefined) throw bucketNotFoundError(`${context.namespaceName}.${name}`);
     return bucket;
   }
 
@@ -144,7 +144,7 @@ export class Buckets {
     namespace: SessionNamespace,
     { name, settings }: { readonly name: string; readonly settings?: Bucket["settings"] },
   ): Bucket {
-    if (this.shard !== 0) throw noBucket(`${namespace.name}.${name}`);
+    if (this.shard !== 0) throw bucketNotFoundError(`${namespace.name}.${name}`);
     const uuid = newUuid(this.#parts.random);
     const bucket = this.catalog.create(tx, { namespaceId: namespace.id, name, uuid }, settings);
     this.noteDefinition(tx, { namespace, bucket }, { kind: "create", is: {} });
@@ -152,8 +152,8 @@ export class Buckets {
   }
 
   drop(tx: Transaction, namespace: SessionNamespace, bucket: Bucket): void {
-    checked(tx, () => this.catalog.drop(tx, bucket));
-    this.note(tx, { kind: "drop", ...placeOf({ namespace, bucket }) });
+    withConflictChecks(tx, () => this.catalog.drop(tx, bucket));
+    this.note(tx, { kind: "drop", ...changeLocationOf({ namespace, bucket }) });
   }
 
   /**
@@ -171,7 +171,7 @@ export class Buckets {
   ): void {
     this.catalog.rename(tx, bucket, { namespaceId: to.namespace.id, name: to.name });
     const place = { namespace: to.namespace.name, bucket: to.name };
-    const from = placeOf({ namespace, bucket });
+    const from = changeLocationOf({ namespace, bucket });
     this.note(tx, { kind: "rename", ...from, to: place, droppedUuid: to.dropped?.uuid });
   }
 
@@ -181,17 +181,22 @@ export class Buckets {
     const whole = ({ settings = bucket.settings, index }: DefinitionPart): Bucket => {
       return { ...bucket, settings, indexes: index === undefined ? [] : [index] };
     };
-    this.note(tx, { kind, ...placeOf(target), was: was && whole(was), is: is && whole(is) });
+    this.note(tx, {
+      kind,
+      ...changeLocationOf(target),
+      was: was && whole(was),
+      is: is && whole(is),
+    });
   }
 
   /** Records a bucket-level change in the change log. Only the meta shard records these changes. */
   note(tx: Transaction, change: StoredChange): void {
-    if (this.shard === 0) checked(tx, () => this.#parts.changes.note(tx, change));
+    if (this.shard === 0) withConflictChecks(tx, () => this.#parts.changes.note(tx, change));
   }
 
   /** Runs `work` with a writer for one bucket, and then records the changes for change feeds. */
   write<T>(tx: Transaction, target: WriteTarget, work: (writer: BucketWriter) => T): T {
-    return checked(tx, () => this.#write(tx, target, work));
+    return withConflictChecks(tx, () => this.#write(tx, target, work));
   }
 
   #write<T>(
@@ -204,7 +209,7 @@ export class Buckets {
     const isScattered = hasScatteredIds(bucket);
     const deleted: Key[] = [];
     const vectors: VectorChange[] = [];
-    const place = placeOf({ namespace, bucket });
+    const place = changeLocationOf({ namespace, bucket });
     const unwatched = new UnwatchedWrites();
     const isKept = changes.keeps(tx, place, unwatched);
     const note = (written: WrittenDocument): void => {
@@ -246,7 +251,7 @@ export class Buckets {
 
   /** Takes over changes that the transaction has made on another shard. */
   adoptChanges(tx: Transaction, target: WriteTarget, changed: readonly WrittenDocument[]): void {
-    checked(tx, () => {
+    withConflictChecks(tx, () => {
       for (const row of changed.map((change) => rowOfChange(target.bucket, change))) {
         // The next writer of the _id must wait for this shard, even if the insert here fails.
         if (tx.get(row) === undefined) tx.delete(row);
@@ -258,7 +263,7 @@ export class Buckets {
   #addUncommitted(tx: Transaction, target: WriteTarget, changed: readonly WrittenDocument[]): void {
     if (changed.length === 0) return;
     const { changes } = this.#parts;
-    const place = placeOf(target);
+    const place = changeLocationOf(target);
     const remaining = this.uncommitted.add(tx, target.bucket, changed);
     const stored = changes.keeps(tx, place) ? this.#storedChanges(place, changed) : [];
     const bytes = stored.reduce((sum, change) => sum + bytesOfChange(withinRoom(change)), 0);
@@ -293,7 +298,11 @@ export class Buckets {
     return isShort ? { ...change, before: undefined } : change;
   }
 
-  #checkOwner(bucket: Bucket, written: WrittenDocument, keyChange: KeyChange | undefined): void {
+  #checkOwner(
+    bucket: Bucket,
+    written: WrittenDocument,
+    keyChange: ShardKeyChange | undefined,
+  ): void {
     const rekeyed = written.before && keyChange;
     if (rekeyed !== undefined) rekeyed.document = written.after;
     checkOwner(bucket, this.shard, rekeyed ? { ...written, after: undefined } : written);
@@ -326,7 +335,7 @@ export interface WriteTarget {
   readonly namespace: SessionNamespace;
   readonly bucket: Bucket;
   readonly skipsValidator?: boolean | undefined;
-  readonly keyChange?: KeyChange | undefined;
+  readonly keyChange?: ShardKeyChange | undefined;
   /** Whether the write only moves documents between shards. Change feeds do not report moves. */
   readonly isMove?: boolean;
 }
@@ -343,8 +352,8 @@ interface DefinitionPart {
   readonly index?: Index;
 }
 
-function placeOf({ namespace, bucket }: WriteTarget) {
-  const uuid = viewOf(bucket.settings) === undefined ? bucket.uuid : undefined;
+function changeLocationOf({ namespace, bucket }: WriteTarget) {
+  const uuid = viewDefinitionOf(bucket.settings) === undefined ? bucket.uuid : undefined;
   return { namespace: namespace.name, bucket: bucket.name, uuid };
 }
 
@@ -353,21 +362,21 @@ function placeOf({ namespace, bucket }: WriteTarget) {
  * the check at commit, but exempting reads that other rows depend on would allow duplicate keys and
  * dangling index entries.
  */
-export function checked<T>(tx: Transaction, run: () => T): T {
+export function withConflictChecks<T>(tx: Transaction, run: () => T): T {
   return tx.checked === undefined ? run() : tx.checked(run);
 }
 
 function changeOf({ kind, before, after, description }: WrittenDocument) {
-  return { kind, before, after, description, id: idOf((after ?? before) as Buffer) };
+  return { kind, before, after, description, id: documentIdOf((after ?? before) as Buffer) };
 }
 
 /** Returns the _id of an encoded document, or null if it has none. */
-export function idOf(document: Buffer): BsonValue {
+export function documentIdOf(document: Buffer): BsonValue {
   const found = findElement(document, 0, idName);
   return found === undefined ? null : readValue(found);
 }
 
-export function noBucket(fullName: string): Error {
+export function bucketNotFoundError(fullName: string): Error {
   return mqlError("NamespaceNotFound", `ns does not exist: ${fullName}`, { kind: "NOT_FOUND" });
 }
 

@@ -21,7 +21,7 @@ import type { NumberedChange } from "../../models/documents/changes.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { DocumentUse } from "./document-use.ts";
+import type { DocumentUsage } from "./document-use.ts";
 import type {
   ChangedDefinition,
   ChangeFeed,
@@ -36,11 +36,11 @@ const STEP_BYTES = 1024 * 1024;
 /** The interval at which an open feed extends the retention of the changes that it watches. */
 const RENEW_MS = 60 * 60 * 1000;
 
-export interface FeedParts {
+export interface ChangeFeedParts {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly changes: ChangeLog;
-  readonly use: DocumentUse;
+  readonly use: DocumentUsage;
   readonly isDiskFull: () => boolean;
 }
 
@@ -95,7 +95,7 @@ export function watchedScopeOf(context: CallContext, request: WatchRequest): Wat
 }
 
 export class BucketFeed implements ChangeFeed {
-  readonly #parts: FeedParts & { readonly signal: ChangeSignal };
+  readonly #parts: ChangeFeedParts & { readonly signal: ChangeSignal };
   readonly #context: CallContext;
   readonly #request: WatchRequest;
   readonly #namespace: string;
@@ -116,7 +116,7 @@ export class BucketFeed implements ChangeFeed {
   #isClosed = false;
 
   constructor(
-    parts: FeedParts & { readonly signal: ChangeSignal },
+    parts: ChangeFeedParts & { readonly signal: ChangeSignal },
     context: CallContext,
     request: WatchRequest & { readonly first?: number | undefined },
   ) {
@@ -131,7 +131,7 @@ export class BucketFeed implements ChangeFeed {
     this.#renewedAt = parts.clock.monotonic();
     // Retain changes even if the start position is rejected below, so that the client's next
     // attempt finds them.
-    this.#keep();
+    this.#renewRetention();
     const { tip } = parts.shard;
     const kept = must(parts.changes.kept(this.#scope));
     const isPendingKept = pending !== undefined && pending >= kept.from;
@@ -169,7 +169,7 @@ export class BucketFeed implements ChangeFeed {
       if (this.#isClosed || this.#parts.signal.isClosed) {
         throw new CronosError("CLOSED", "The change feed was closed");
       }
-      if (clock.monotonic() - this.#renewedAt >= RENEW_MS) this.#keep();
+      if (clock.monotonic() - this.#renewedAt >= RENEW_MS) this.#renewRetention();
       const found = this.#read(count);
       if (found.length > 0 || this.#isEnded) return found;
       const left = deadline - clock.monotonic();
@@ -185,7 +185,7 @@ export class BucketFeed implements ChangeFeed {
     this.#stopWaiting?.();
   }
 
-  #keep(): void {
+  #renewRetention(): void {
     const { changes, clock, isDiskFull } = this.#parts;
     this.#renewedAt = clock.monotonic();
     const options = { storesRecent: !isDiskFull() };

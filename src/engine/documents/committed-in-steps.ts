@@ -10,7 +10,7 @@ import type { CallContext } from "../sessions/call-context.ts";
  * Waits until the last step is durable. Otherwise the protocol would report the loss of that step
  * as a refusal of the whole call, and the client would repeat the earlier steps.
  */
-export async function committedInSteps<T>(
+export async function finishSteppedWrite<T>(
   context: CallContext,
   steps: Promise<T>,
   hasWritten: () => boolean,

@@ -13,11 +13,11 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { DocumentUse, UnreadCursor } from "./document-use.ts";
+import type { DocumentUsage, IdleCursor } from "./document-use.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
 
 /** The number of rows to read before yielding to the event loop: about a millisecond of work. */
-const TURN_ROWS = 256;
+const SLICE_ROWS = 256;
 
 export interface DirectCursorParts {
   readonly shard: Shard;
@@ -37,30 +37,30 @@ export interface DirectCursorParts {
   readonly isOfNow: () => boolean;
   /** Plans the query again and returns a general cursor, since the index may have been dropped. */
   readonly findAgain: () => DocumentCursor;
-  readonly use?: DocumentUse | undefined;
+  readonly use?: DocumentUsage | undefined;
 }
 
 /** A batch that is being filled, with its limits. */
-interface Room {
+interface OpenBatch {
   readonly batch: Buffer[];
   readonly count: number;
   readonly bytesMax: number;
   bytes: number;
 }
 
-export class DirectCursor implements DocumentCursor, UnreadCursor {
+export class DirectCursor implements DocumentCursor, IdleCursor {
   readonly heldBytes = 0;
   readonly #parts: DirectCursorParts;
   readonly #documents: Key;
   #left: number;
   /** The fallback cursor, which handles all reads once it is set. */
-  #other: DocumentCursor | undefined;
+  #fallback: DocumentCursor | undefined;
   /** The row that was read last. */
   #last: Key | undefined;
   #snapshot: Snapshot | undefined;
   #isDone = false;
   /** Whether the cursor is registered as idle, waiting for its client's next read. */
-  #isUnread = false;
+  #isIdle = false;
   /**
    * Why the cursor failed or was evicted. Later reads throw this error, so that a truncated result
    * never looks complete.
@@ -75,16 +75,16 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
   }
 
   get isExhausted(): boolean {
-    return this.#reason === undefined && (this.#other?.isExhausted ?? this.#isDone);
+    return this.#reason === undefined && (this.#fallback?.isExhausted ?? this.#isDone);
   }
 
   next(count: number, bytesMax: number): MaybePromise<readonly Buffer[]> {
     if (this.#reason !== undefined) throw this.#reason;
     if (this.isExhausted || count <= 0) return [];
-    if (this.#other !== undefined) return this.#other.next(count, bytesMax);
+    if (this.#fallback !== undefined) return this.#fallback.next(count, bytesMax);
     const { context, shard, isOfNow, isInside } = this.#parts;
     if (this.#last === undefined && !isOfNow()) return this.#findAgain(count, bytesMax);
-    const room: Room = { batch: [], count: Math.min(count, this.#left), bytesMax, bytes: 0 };
+    const room: OpenBatch = { batch: [], count: Math.min(count, this.#left), bytesMax, bytes: 0 };
     try {
       const isFull = this.#read(this.#snapshot ?? context.view(), room);
       if (room.batch.length === this.#left) return this.#end(room);
@@ -93,7 +93,7 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
         this.#snapshot = shard.snapshot();
       }
       if (context.isAtomic) while (!this.#isDone && !this.#read(context.view(), room));
-      return isFull || context.isAtomic ? this.#end(room) : this.#readOn(room);
+      return isFull || context.isAtomic ? this.#end(room) : this.#readRemaining(room);
     } catch (error) {
       this.endWith(toCronosError(error));
       throw error;
@@ -101,11 +101,11 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
   }
 
   #findAgain(count: number, bytesMax: number): MaybePromise<readonly Buffer[]> {
-    this.#other = this.#parts.findAgain();
-    return this.#other.next(count, bytesMax);
+    this.#fallback = this.#parts.findAgain();
+    return this.#fallback.next(count, bytesMax);
   }
 
-  async #readOn(room: Room): Promise<readonly Buffer[]> {
+  async #readRemaining(room: OpenBatch): Promise<readonly Buffer[]> {
     const { clock, context } = this.#parts;
     try {
       do await new Promise<void>((resolve) => clock.soon(resolve));
@@ -117,21 +117,21 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
     return this.#end(room);
   }
 
-  #end({ batch }: Room): readonly Buffer[] {
+  #end({ batch }: OpenBatch): readonly Buffer[] {
     this.#left -= batch.length;
     if (this.#left <= 0) this.close();
     const { change, use, plan } = this.#parts;
     if (use !== undefined) {
       use.examined.documents += batch.length;
       if (plan.index !== undefined) use.examined.keys += batch.length;
-      this.#isUnread = !this.#isDone;
-      use.returned(batch.length, this.#isUnread ? this : undefined);
+      this.#isIdle = !this.#isDone;
+      use.returned(batch.length, this.#isIdle ? this : undefined);
     }
     return change === undefined ? batch : batch.map(change);
   }
 
-  /** Reads up to `TURN_ROWS` rows. Returns true if the batch is full or no rows are left. */
-  #read(view: ReadView, room: Room): boolean {
+  /** Reads up to `SLICE_ROWS` rows. Returns true if the batch is full or no rows are left. */
+  #read(view: ReadView, room: OpenBatch): boolean {
     const { batch, count, bytesMax } = room;
     const { index, start, end, isReversed, isOne } = this.#parts.plan;
     if (isOne === true) {
@@ -143,7 +143,7 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
     const last = this.#last;
     const from = last === undefined || isReversed ? start : `${last}\0`;
     const to = last === undefined || !isReversed ? end : last;
-    const limit = Math.min(count - batch.length, TURN_ROWS);
+    const limit = Math.min(count - batch.length, SLICE_ROWS);
     let rows = 0;
     for (const [row, value] of view.range(from, to, { reverse: isReversed, limit })) {
       const found =
@@ -166,9 +166,9 @@ export class DirectCursor implements DocumentCursor, UnreadCursor {
   }
 
   close(): void {
-    if (this.#isUnread) this.#parts.use?.noLongerUnread(this);
+    if (this.#isIdle) this.#parts.use?.noLongerUnread(this);
     this.#isDone = true;
-    this.#other?.close();
+    this.#fallback?.close();
     this.#snapshot?.release();
     this.#snapshot = undefined;
   }

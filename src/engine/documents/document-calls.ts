@@ -34,7 +34,7 @@ import type {
 
 export type DistinctRequest = FindRequest & { readonly path: string };
 export type ScanRequest = BucketRequest & { readonly node: FilterNode };
-export type FillRequest = BucketRequest & { readonly definition: Buffer };
+export type FillIndexesRequest = BucketRequest & { readonly definition: Buffer };
 
 type Call<Request, Result> = (context: CallContext, request: Request) => MaybePromise<Result>;
 
@@ -55,7 +55,7 @@ export interface DocumentCalls {
   readonly searchVectors: Call<VectorRequest, readonly VectorMatch[]>;
   readonly changeIndex: Call<BucketRequest & IndexChange, void>;
   /** Builds the indexes of an encoded bucket definition within the caller's transaction. */
-  readonly fillIndexes: Call<FillRequest, void>;
+  readonly fillIndexes: Call<FillIndexesRequest, void>;
 }
 
 /** A function that makes calls in the given context. It may run more than once. */

@@ -1,18 +1,18 @@
 /** The general cursor, which collects the documents of a `StepReader` into batches. */
 import { toCronosError } from "../../base/errors.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
-import type { DocumentUse, UnreadCursor } from "./document-use.ts";
-import { afterwards } from "./soon.ts";
+import type { DocumentUsage, IdleCursor } from "./document-use.ts";
+import { andThen } from "./soon.ts";
 import type { StepReader } from "./step-reader.ts";
 
 export interface StepCursorOptions {
   readonly limit?: number | undefined;
-  readonly use?: DocumentUse | undefined;
+  readonly use?: DocumentUsage | undefined;
   /** The memory that the query holds. */
   readonly memory?: { readonly heldBytes: number } | undefined;
 }
 
-export class StepCursor implements DocumentCursor, UnreadCursor {
+export class StepCursor implements DocumentCursor, IdleCursor {
   readonly #reader: StepReader<Buffer>;
   /**
    * The number of documents that the limit still allows. At 0 the cursor ends without reading
@@ -105,8 +105,8 @@ export class StepCursor implements DocumentCursor, UnreadCursor {
 export function firstDocument(
   found: MaybePromise<DocumentCursor>,
 ): MaybePromise<Buffer | undefined> {
-  return afterwards(found, (cursor) => {
-    return afterwards(cursor.next(1, 0), ([first]) => {
+  return andThen(found, (cursor) => {
+    return andThen(cursor.next(1, 0), ([first]) => {
       cursor.close();
       return first;
     });

@@ -28,7 +28,7 @@ interface Lock {
 }
 
 /** Thrown to roll back a write that must wait for a lock. */
-export class Locked extends Error {
+export class DocumentLockedError extends Error {
   /**
    * The key of the document lock, or the `RowsLockedError` error if a prepared transaction holds
    * the rows.
@@ -64,15 +64,15 @@ export class DocumentLocks {
   }
 
   /**
-   * Like context.write(), but outside a transaction it throws `Locked` and writes nothing if a
-   * document is locked.
+   * Like context.write(), but outside a transaction it throws `DocumentLockedError` and writes
+   * nothing if a document is locked.
    */
   write<T>(context: CallContext, operation: (tx: Transaction) => T): T {
     if (!context.isAutocommit) return context.write(operation);
     try {
       return this.#writeAlone(context, operation);
     } catch (error) {
-      throw error instanceof RowsLockedError ? new Locked(error) : error;
+      throw error instanceof RowsLockedError ? new DocumentLockedError(error) : error;
     }
   }
 
@@ -119,7 +119,7 @@ export class DocumentLocks {
       if (lock === undefined) {
         if (transaction !== undefined) this.#lock(key, transaction);
       } else if (lock.holder !== transaction) {
-        throw transaction === undefined ? new Locked(key) : writeConflict();
+        throw transaction === undefined ? new DocumentLockedError(key) : writeConflict();
       }
     }
   }
@@ -135,12 +135,14 @@ export class DocumentLocks {
     this.#locks.set(key, lock);
   }
 
-  /** Runs `attempt`. Whenever it throws `Locked`, waits for the lock and runs it again. */
+  /**
+   * Runs `attempt`. Whenever it throws `DocumentLockedError`, waits for the lock and runs it again.
+   */
   retrying<T>(attempt: () => MaybePromise<T>, deadline?: number): MaybePromise<T> {
     try {
       return attempt();
     } catch (error) {
-      if (!(error instanceof Locked)) throw error;
+      if (!(error instanceof DocumentLockedError)) throw error;
       return this.released(error, deadline).then(() => this.retrying(attempt, deadline));
     }
   }
@@ -154,7 +156,7 @@ export class DocumentLocks {
   }
 
   /** Resolves when the lock is released. Rejects with MaxTimeMSExpired at the deadline. */
-  released({ by }: Locked, deadline?: number): Promise<void> {
+  released({ by }: DocumentLockedError, deadline?: number): Promise<void> {
     if (by instanceof RowsLockedError) return by.rerun(async () => {});
     const lock = this.#locks.get(by);
     if (lock === undefined) return Promise.resolve();

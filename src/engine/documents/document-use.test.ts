@@ -4,13 +4,13 @@ import { allOf, documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, numbered } from "../../../test/support/documents-database.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { noMetrics } from "../common/metrics.ts";
-import { DocumentUse, UNREAD_MS } from "./document-use.ts";
+import { DocumentUsage, CURSOR_EVICTION_IDLE_MS } from "./document-use.ts";
 
 test("an idle cursor is evicted when other queries need its memory", async () => {
   const clock = new SimulatedClock();
   let end: (() => boolean) | undefined;
   const memory = { hold: () => {}, release: () => {}, onFull: (run: () => boolean) => (end = run) };
-  const use = new DocumentUse({ clock, memory });
+  const use = new DocumentUsage({ clock, memory });
   const ended: string[] = [];
   const cursor = (name: string, heldBytes: number) => {
     return { heldBytes, endWith: ({ message }: Error) => ended.push(`${name}: ${message}`) };
@@ -22,7 +22,7 @@ test("an idle cursor is evicted when other queries need its memory", async () =>
   use.returned(1, young);
   use.returned(1, old);
   use.noLongerUnread(young);
-  await clock.advance(UNREAD_MS);
+  await clock.advance(CURSOR_EVICTION_IDLE_MS);
   use.returned(1, young);
   assert.deepEqual([end?.(), end?.()], [true, false]);
   assert.deepEqual(ended, [
@@ -62,7 +62,7 @@ test("a stage may hold half of the memory of all queries, and at least 100 MB", 
   const memory = { hold: () => {}, release: () => {} };
   const shares = [10, 512, 4096, 0].map((megabytes) => {
     const settings = { queryMemoryBytes: megabytes * 2 ** 20 };
-    const use = new DocumentUse({ clock: new SimulatedClock(), memory, settings });
+    const use = new DocumentUsage({ clock: new SimulatedClock(), memory, settings });
     return Number(use.memoryOfCursor()?.stageBytesMax) / 2 ** 20;
   });
   assert.deepEqual(shares, [100, 256, 2048, Number.POSITIVE_INFINITY]);

@@ -13,25 +13,25 @@ import type { EngineSettings } from "../common/settings.ts";
 import type { SpillFiles } from "../common/spill-files.ts";
 
 /** How long a cursor must be idle before it can be evicted. */
-export const UNREAD_MS = 5_000;
+export const CURSOR_EVICTION_IDLE_MS = 5_000;
 /**
  * Counters are flushed to the metrics at this value, so that they remain V8's fast small integers.
  */
-const TOLD_MAX = 2 ** 30;
+const COUNTER_FLUSH_THRESHOLD = 2 ** 30;
 /** The fraction of total query memory above which a sort or stage spills to disk. */
 const SPILL_PART = 1 / 8;
 /** When this fraction of total query memory is in use, every query spills as early as it can. */
 const SCARCE_PART = 1 / 2;
 
 /** A cursor that is waiting for its client's next read. */
-export interface UnreadCursor {
+export interface IdleCursor {
   /** The bytes of shared query memory that the cursor holds. */
   readonly heldBytes: number;
   /** Frees the cursor's resources. The client's next read throws `reason`. */
   endWith(reason: Error): void;
 }
 
-export interface DocumentUseParts {
+export interface DocumentUsageParts {
   readonly clock: Clock;
   /** The shared query memory, which buffered results count against. */
   readonly memory?: (SharedMemory & { readonly held?: number }) | undefined;
@@ -40,27 +40,27 @@ export interface DocumentUseParts {
   readonly metrics?: EngineMetrics | undefined;
 }
 
-export class DocumentUse {
+export class DocumentUsage {
   /** Counters that all reads increment directly, because they do so on their hottest path. */
   readonly examined: ReadCounts = { keys: 0, documents: 0 };
   readonly metrics: EngineMetrics;
   /** The open change feeds. */
   readonly watches = new Set<{ readonly nextNumber: number }>();
   readonly #clock: Clock;
-  readonly #memory: DocumentUseParts["memory"];
+  readonly #memory: DocumentUsageParts["memory"];
   readonly #spillFiles: SpillFiles | undefined;
   #stageBytesMax = STAGE_BYTES_MAX;
   #spilling: Spilling | undefined;
   /** The idle cursors, oldest first, with the monotonic time of their last read. */
-  readonly #unread = new Map<UnreadCursor, number>();
+  readonly #idleCursors = new Map<IdleCursor, number>();
 
-  constructor({ clock, memory, spillFiles, settings, metrics = noMetrics }: DocumentUseParts) {
+  constructor({ clock, memory, spillFiles, settings, metrics = noMetrics }: DocumentUsageParts) {
     this.#clock = clock;
     this.#memory = memory;
     this.#spillFiles = spillFiles;
     if (settings !== undefined) this.changeSettings(settings);
     this.metrics = metrics;
-    memory?.onFull?.(() => this.#endUnread());
+    memory?.onFull?.(() => this.#evictIdleCursor());
   }
 
   changeSettings({ queryMemoryBytes }: Pick<EngineSettings, "queryMemoryBytes">): void {
@@ -75,7 +75,7 @@ export class DocumentUse {
   }
 
   get openCursors(): number {
-    return this.#unread.size;
+    return this.#idleCursors.size;
   }
 
   /** Returns a wrapper of the shared query memory that tracks one cursor's share. */
@@ -88,15 +88,15 @@ export class DocumentUse {
    * Counts documents that were returned to a client, and registers the cursor as idle if one is
    * given.
    */
-  returned(documents: number, unread?: UnreadCursor): void {
+  returned(documents: number, unread?: IdleCursor): void {
     if (documents > 0) this.metrics.count("documentsReturned", documents);
-    if (unread !== undefined) this.#unread.set(unread, this.#clock.monotonic());
-    if (this.examined.documents + this.examined.keys > TOLD_MAX) this.tellExamined();
+    if (unread !== undefined) this.#idleCursors.set(unread, this.#clock.monotonic());
+    if (this.examined.documents + this.examined.keys > COUNTER_FLUSH_THRESHOLD) this.tellExamined();
   }
 
   /** Removes a cursor from the idle list because it is being read or was closed. */
-  noLongerUnread(cursor: UnreadCursor): void {
-    this.#unread.delete(cursor);
+  noLongerUnread(cursor: IdleCursor): void {
+    this.#idleCursors.delete(cursor);
   }
 
   tellExamined(): void {
@@ -108,12 +108,12 @@ export class DocumentUse {
   }
 
   /** Evicts the longest-idle cursor that holds memory. Returns false if no cursor qualifies. */
-  #endUnread(): boolean {
+  #evictIdleCursor(): boolean {
     const now = this.#clock.monotonic();
-    for (const [cursor, since] of this.#unread) {
-      if (now - since < UNREAD_MS) return false;
+    for (const [cursor, since] of this.#idleCursors) {
+      if (now - since < CURSOR_EVICTION_IDLE_MS) return false;
       if (cursor.heldBytes === 0) continue;
-      this.#unread.delete(cursor);
+      this.#idleCursors.delete(cursor);
       const seconds = Math.floor((now - since) / 1_000);
       const text = `Cursor was closed to make room for other queries: it was idle for ${seconds} s`;
       cursor.endWith(mqlError("CursorKilled", text, { kind: "OVERLOADED" }));

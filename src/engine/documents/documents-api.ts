@@ -70,7 +70,7 @@ export interface IndexInfo extends IndexRequest {
 }
 
 /** Keeps _id unique over the parts of a bucket that is divided by another key. */
-export interface NewIds {
+export interface IdUniquenessCheck {
   /** Asks the other shards about many documents at once, so that check() rarely has to wait. */
   expect(documents: readonly Buffer[]): MaybePromise<void>;
   /**
@@ -81,7 +81,7 @@ export interface NewIds {
 }
 
 /** Allows an update of one document to change the shard key, and receives the new document. */
-export interface KeyChange {
+export interface ShardKeyChange {
   document?: Buffer | undefined;
 }
 
@@ -100,8 +100,8 @@ export interface BucketRequest {
   /** If true, a remote shard opens the cursor without reading the first batch. */
   readonly isLazy?: boolean | undefined;
   /** The _id uniqueness check, which a shard of a divided bucket sets for upserts and $merge. */
-  readonly newIds?: NewIds | undefined;
-  readonly keyChange?: KeyChange | undefined;
+  readonly newIds?: IdUniquenessCheck | undefined;
+  readonly keyChange?: ShardKeyChange | undefined;
 }
 
 export interface FindRequest extends BucketRequest {

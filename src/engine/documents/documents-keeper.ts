@@ -12,7 +12,7 @@ import { inverted, keyRangesOf } from "../../models/documents/plan/key-ranges.ts
 import { entriesHead, idKeyAt } from "../../models/documents/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
-import type { DocumentUse } from "./document-use.ts";
+import type { DocumentUsage } from "./document-use.ts";
 import type { IndexBuilderParts } from "./index-builder.ts";
 import type { WriteReceipts } from "./write-receipts.ts";
 
@@ -32,10 +32,10 @@ const PRUNE_CHECKS = 60;
 /** Receipts are pruned once in this many checks. Pruning has to read all receipts. */
 const RECEIPT_CHECKS = 300;
 
-export interface KeeperParts extends IndexBuilderParts {
+export interface DocumentMaintenanceParts extends IndexBuilderParts {
   readonly changes: ChangeLog;
   readonly receipts: WriteReceipts;
-  readonly use: DocumentUse;
+  readonly use: DocumentUsage;
   readonly isDiskFull: () => boolean;
 }
 
@@ -44,8 +44,8 @@ interface Expiring {
   readonly index: Index;
 }
 
-export class DocumentsKeeper {
-  readonly #parts: KeeperParts;
+export class DocumentMaintenance {
+  readonly #parts: DocumentMaintenanceParts;
   #expiring: readonly Expiring[] | undefined;
   #timer: Timer | undefined;
   #running: Promise<void> = Promise.resolve();
@@ -55,7 +55,7 @@ export class DocumentsKeeper {
   #isClosed = false;
   #warned: string | undefined;
 
-  constructor(parts: KeeperParts) {
+  constructor(parts: DocumentMaintenanceParts) {
     this.#parts = parts;
   }
 

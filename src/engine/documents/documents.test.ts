@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf } from "../../../test/support/documents-fixture.ts";
 import { documentsDatabase, isCode, numbered } from "../../../test/support/documents-database.ts";
-import { atOnce } from "./soon.ts";
+import { expectSync } from "./soon.ts";
 
 test("stats() and listNamespaces() describe the stored data", async () => {
   const { engine, documents, session, insert } = await documentsDatabase();
@@ -13,7 +13,7 @@ test("stats() and listNamespaces() describe the stored data", async () => {
   const other = engine.openSession();
   other.enterNamespace("a.b");
   documents.createBucket(other.context, "c");
-  const { documents: count, bytes, indexes } = atOnce(documents.stats(session.context, "b"));
+  const { documents: count, bytes, indexes } = expectSync(documents.stats(session.context, "b"));
   assert.deepEqual([count, bytes], [10, 10 * 23]);
   assert.equal(indexes[0]?.name, "a_1");
   assert.ok((indexes[0]?.bytes ?? 0) > 100);

@@ -33,7 +33,7 @@ import { BucketDefinitions } from "./bucket-definitions.ts";
 import { Buckets } from "./buckets.ts";
 import { BucketFeed, ChangeSignal, watchedScopeOf } from "./change-feeds.ts";
 import type { AtomicWork, BatchWork, DocumentCalls, DocumentRouter } from "./document-calls.ts";
-import type { DocumentUseParts } from "./document-use.ts";
+import type { DocumentUsageParts } from "./document-use.ts";
 import type {
   AggregateRequest,
   BucketOptions,
@@ -58,21 +58,26 @@ import type {
   VectorRequest,
   WatchRequest,
 } from "./documents-api.ts";
-import { DocumentUse } from "./document-use.ts";
-import { DocumentsKeeper } from "./documents-keeper.ts";
+import { DocumentUsage } from "./document-use.ts";
+import { DocumentMaintenance } from "./documents-keeper.ts";
 import { IndexBuilder } from "./index-builder.ts";
-import type { AddedIndexes, CreatedIndexes } from "./index-definitions.ts";
+import type { CreateIndexesRequest, CreatedIndexes } from "./index-definitions.ts";
 import { IndexRebuilds } from "./index-rebuilds.ts";
-import { ownCalls } from "./own-calls.ts";
-import { VectorImages } from "./vector-images.ts";
-import { beginIndexes, createIndexes, dropIndexes, listIndexes } from "./index-definitions.ts";
-import { afterwards, atOnce } from "./soon.ts";
-import { TurnCursor } from "./turn-cursor.ts";
-import { aggregationOf, countIn, countRequest, isRefusedView } from "./views.ts";
+import { localDocumentCalls } from "./own-calls.ts";
+import { VectorIndexCache } from "./vector-images.ts";
+import { startIndexBuilds, createIndexes, dropIndexes, listIndexes } from "./index-definitions.ts";
+import { andThen, expectSync } from "./soon.ts";
+import { YieldingCursor } from "./turn-cursor.ts";
+import {
+  findAsAggregation,
+  readCountResult,
+  countAsAggregation,
+  isNotSupportedOnView,
+} from "./views.ts";
 import { WriteReceipts } from "./write-receipts.ts";
-import { dropUnfinished } from "./write-results.ts";
+import { dropUnfinishedOutBuckets } from "./write-results.ts";
 
-export interface DocumentsParts extends DocumentUseParts {
+export interface DocumentsParts extends DocumentUsageParts {
   readonly shard: Shard;
   readonly log: { readonly headTime: number };
   readonly random: Random;
@@ -83,19 +88,19 @@ export interface DocumentsParts extends DocumentUseParts {
 
 export class Documents extends BucketDefinitions {
   readonly #parts;
-  readonly #ownCalls: DocumentCalls;
+  readonly #localCalls: DocumentCalls;
   #calls: DocumentCalls;
   readonly #rebuilds: IndexRebuilds;
-  readonly #keeper: DocumentsKeeper;
+  readonly #maintenance: DocumentMaintenance;
 
   constructor(given: DocumentsParts) {
     const signal = new ChangeSignal();
     const changes = new ChangeLog(signal.wake);
-    const images = new VectorImages(given);
-    const onChanged = (): void => this.#keeper.changed();
-    const use = new DocumentUse(given);
+    const images = new VectorIndexCache(given);
+    const onChanged = (): void => this.#maintenance.changed();
+    const use = new DocumentUsage(given);
     const isDiskFull = (): boolean => given.shard.cause?.code === "DISK_FULL";
-    const hooks = { onChanged, isDiskFull, onWritten: () => this.#keeper.written() };
+    const hooks = { onChanged, isDiskFull, onWritten: () => this.#maintenance.written() };
     const buckets = new Buckets({ ...given, ...hooks, changes, images, use });
     super(buckets);
     buckets.shard = readShardIdentity(given.shard.tip)?.shard ?? 0;
@@ -104,13 +109,13 @@ export class Documents extends BucketDefinitions {
     const builder = new IndexBuilder(parts);
     this.#parts = { ...parts, builder };
     this.#rebuilds = new IndexRebuilds(parts, builder);
-    this.#calls = this.#ownCalls = ownCalls(this.#parts, this.#rebuilds);
-    this.#keeper = new DocumentsKeeper(parts);
+    this.#calls = this.#localCalls = localDocumentCalls(this.#parts, this.#rebuilds);
+    this.#maintenance = new DocumentMaintenance(parts);
     const rebuild = (tip: ReadView): void => {
       changes.rebuild(tip, given.log.headTime);
       receipts.rebuild(tip);
       images.clear();
-      this.#keeper.changed();
+      this.#maintenance.changed();
     };
     rebuild(given.shard.tip);
     given.shard.attach({ rebuild });
@@ -118,7 +123,7 @@ export class Documents extends BucketDefinitions {
 
   /** The local dependencies and calls that a router needs. */
   get shardParts() {
-    return { parts: this.#parts, calls: this.#ownCalls };
+    return { parts: this.#parts, calls: this.#localCalls };
   }
 
   get shardNumber(): number {
@@ -145,16 +150,16 @@ export class Documents extends BucketDefinitions {
   /** Starts the background work. */
   start(): void {
     this.#parts.images.start();
-    dropUnfinished(this.#parts);
+    dropUnfinishedOutBuckets(this.#parts);
     this.#rebuilds.start();
     this.#parts.builder.resume();
-    this.#keeper.start();
+    this.#maintenance.start();
   }
 
   async close(): Promise<void> {
     this.#parts.signal.close();
     this.#rebuilds.close();
-    await this.#keeper.close();
+    await this.#maintenance.close();
     await this.#parts.builder.close();
     await this.#parts.images.close();
   }
@@ -173,7 +178,7 @@ export class Documents extends BucketDefinitions {
    */
   rowsChanged(): void {
     this.#parts.images.clear();
-    this.#keeper.changed();
+    this.#maintenance.changed();
   }
 
   /** Returns this shard's gauges for /metrics. */
@@ -240,7 +245,7 @@ export class Documents extends BucketDefinitions {
   atomically<T>(context: CallContext, bucket: string, work: AtomicWork<T>): MaybePromise<T> {
     const { router } = this.#parts.buckets;
     if (router !== undefined) return router.atomically(context, bucket, work);
-    return context.atomically(() => atOnce(work(context)));
+    return context.atomically(() => expectSync(work(context)));
   }
 
   /**
@@ -284,7 +289,10 @@ export class Documents extends BucketDefinitions {
   /**
    * Like createIndexes(), but drops the new indexes if they are not ready within the time limit.
    */
-  createIndexesWithin(context: CallContext, request: AddedIndexes): MaybePromise<CreatedIndexes> {
+  createIndexesWithin(
+    context: CallContext,
+    request: CreateIndexesRequest,
+  ): MaybePromise<CreatedIndexes> {
     const create = () => createIndexes(this.#parts, context, request);
     return this.creating(context, request.bucket, create);
   }
@@ -295,7 +303,7 @@ export class Documents extends BucketDefinitions {
     bucket: string,
     indexes: readonly IndexRequest[],
   ): MaybePromise<void> {
-    const begin = () => beginIndexes(this.#parts, context, { bucket, indexes });
+    const begin = () => startIndexBuilds(this.#parts, context, { bucket, indexes });
     return this.creating(context, bucket, begin);
   }
 
@@ -328,8 +336,8 @@ export class Documents extends BucketDefinitions {
     try {
       return this.#calls.find(context, request);
     } catch (error) {
-      if (!isRefusedView(error)) throw error;
-      return this.aggregate(context, aggregationOf(request));
+      if (!isNotSupportedOnView(error)) throw error;
+      return this.aggregate(context, findAsAggregation(request));
     }
   }
 
@@ -339,15 +347,15 @@ export class Documents extends BucketDefinitions {
 
   /** Wraps a cursor so that a loop that drains it yields to the event loop between batches. */
   withTurns(context: CallContext, cursor: DocumentCursor): DocumentCursor {
-    return context.isAtomic ? cursor : new TurnCursor(cursor, this.#parts.clock);
+    return context.isAtomic ? cursor : new YieldingCursor(cursor, this.#parts.clock);
   }
 
   count(context: CallContext, request: FindRequest): MaybePromise<number> {
     try {
       return this.#calls.count(context, request);
     } catch (error) {
-      if (!isRefusedView(error)) throw error;
-      return afterwards(this.aggregate(context, countRequest(request)), countIn);
+      if (!isNotSupportedOnView(error)) throw error;
+      return andThen(this.aggregate(context, countAsAggregation(request)), readCountResult);
     }
   }
 
@@ -358,8 +366,8 @@ export class Documents extends BucketDefinitions {
     try {
       return this.#calls.distinct(context, request);
     } catch (error) {
-      if (!isRefusedView(error)) throw error;
-      const onView = { ...aggregationOf(request), path: request.path };
+      if (!isNotSupportedOnView(error)) throw error;
+      const onView = { ...findAsAggregation(request), path: request.path };
       return this.#calls.distinctResults(context, onView);
     }
   }
@@ -393,9 +401,9 @@ export class Documents extends BucketDefinitions {
     try {
       return this.#calls.explain(context, request);
     } catch (error) {
-      if (!isRefusedView(error) || "pipeline" in request) throw error;
+      if (!isNotSupportedOnView(error) || "pipeline" in request) throw error;
       const { isRun, isCount = false } = request;
-      const ofView = isCount ? countRequest(request) : aggregationOf(request);
+      const ofView = isCount ? countAsAggregation(request) : findAsAggregation(request);
       return this.#calls.explain(context, { ...ofView, isRun, isCount });
     }
   }

@@ -10,17 +10,17 @@ import type { VectorQuery } from "../../mql/pipeline/pipeline.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import { compileAggregate, onlyCounts } from "./aggregate-documents.ts";
+import { compileAggregate, isCountOnlyPipeline } from "./aggregate-documents.ts";
 import type { ExplainRequest, Explanation, MaybePromise } from "./documents-api.ts";
-import { indexOfStage, vectorResults } from "./find-vectors.ts";
-import type { StagePlace, VectorParts } from "./find-vectors.ts";
+import { findVectorSearchIndex, vectorResults } from "./find-vectors.ts";
+import type { VectorStageContext, VectorParts } from "./find-vectors.ts";
 import { compileRead } from "./read-documents.ts";
-import type { ReadParts } from "./read-documents.ts";
-import { Selection } from "./selection.ts";
+import type { DocumentReadParts } from "./read-documents.ts";
+import { DocumentSelection } from "./selection.ts";
 import { StepReader } from "./step-reader.ts";
 
-export function explain(
-  parts: ReadParts,
+export function explainDocumentQuery(
+  parts: DocumentReadParts,
   context: CallContext,
   request: ExplainRequest,
 ): MaybePromise<Explanation> {
@@ -62,7 +62,7 @@ export function explain(
 }
 
 interface Query {
-  readonly selection: Selection;
+  readonly selection: DocumentSelection;
   readonly asked: {
     readonly sort?: BsonDocument | undefined;
     readonly skip?: number | undefined;
@@ -70,7 +70,7 @@ interface Query {
   };
   readonly isCount: boolean;
   /** The $vectorSearch stage, if any. `selection` then holds the stage's filter. */
-  readonly vectors?: StagePlace & { readonly query: VectorQuery };
+  readonly vectors?: VectorStageContext & { readonly query: VectorQuery };
 }
 
 function queryOf(parts: VectorParts, context: CallContext, request: ExplainRequest): Query {
@@ -81,7 +81,7 @@ function queryOf(parts: VectorParts, context: CallContext, request: ExplainReque
   const { bucket, environment, pipeline } = compileAggregate(parts, context, request);
   if (pipeline.start.kind === "vectors") {
     const { query } = pipeline.start;
-    const selection = new Selection(bucket, { filter: query.filter }, environment);
+    const selection = new DocumentSelection(bucket, { filter: query.filter }, environment);
     const current = { images: parts.images, context };
     const vectors = {
       query,
@@ -92,8 +92,8 @@ function queryOf(parts: VectorParts, context: CallContext, request: ExplainReque
     return { selection, asked: {}, isCount: false, vectors };
   }
   const start = pipeline.start.kind === "documents" ? pipeline.start : {};
-  const selection = new Selection(bucket, { ...start, hint: request.hint }, environment);
-  return { selection, asked: start, isCount: onlyCounts(pipeline) };
+  const selection = new DocumentSelection(bucket, { ...start, hint: request.hint }, environment);
+  return { selection, asked: start, isCount: isCountOnlyPipeline(pipeline) };
 }
 
 function findPlans({ selection, asked }: Query, view: ReadView): Explanation {
@@ -114,7 +114,7 @@ function vectorPlans(
   ofFilter: Explanation,
 ): Explanation {
   const { index: indexName, field: path, count: limit, filter } = query;
-  const isThere = bucket !== undefined && indexOfStage(bucket, query) !== undefined;
+  const isThere = bucket !== undefined && findVectorSearchIndex(bucket, query) !== undefined;
   const input = filter === undefined ? {} : { filter, inputStage: ofFilter.winningPlan };
   const search = stage("VECTOR_SEARCH", { indexName, path, limit, exact: true, ...input });
   return { winningPlan: isThere ? search : stage("EOF"), rejectedPlans: [] };
@@ -146,7 +146,11 @@ interface ReadStages {
   readonly isSorted: boolean;
 }
 
-function readStages(selection: Selection, plan: Plan | undefined, view: ReadView): ReadStages {
+function readStages(
+  selection: DocumentSelection,
+  plan: Plan | undefined,
+  view: ReadView,
+): ReadStages {
   const only = (winner: BsonDocument): ReadStages => {
     return { winner, rejectedPlans: [], isSorted: plan?.isSorted ?? true };
   };

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { numbered } from "../../../test/support/documents-database.ts";
 import { allOf, documentOf } from "../../../test/support/documents-fixture.ts";
 import { plannedBucket } from "../../../test/support/planned-bucket.ts";
-import { ListedCursor } from "./few-documents.ts";
+import { InMemoryCursor } from "./few-documents.ts";
 
 test("a selective equality is read at once, and the other conditions are checked", async (t) => {
   const rows = numbered(20, (id) => ({ pair: Math.floor(id / 2), odd: id % 2, name: `n${id}` }));
@@ -20,7 +20,7 @@ test("a selective equality is read at once, and the other conditions are checked
   ] as const;
   for (const [filter, more, isListed, ids] of cases) {
     const found = cursor({ filter: documentOf(filter), projection, ...more });
-    assert.equal(found instanceof ListedCursor, isListed, JSON.stringify(filter));
+    assert.equal(found instanceof InMemoryCursor, isListed, JSON.stringify(filter));
     assert.deepEqual(
       await allOf(found, 1),
       ids.map((_id) => ({ _id })),

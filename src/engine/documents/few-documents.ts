@@ -10,17 +10,17 @@ import type { DirectPlan } from "../../models/documents/plan/direct-plan.ts";
 import { documentsHead, idKeyAt } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { DocumentCursor } from "./documents-api.ts";
-import type { Selection } from "./selection.ts";
+import type { DocumentSelection } from "./selection.ts";
 
 const FEW_DOCUMENTS = 2;
 /** Larger documents use the general path, because filtering them may take long. */
 const DOCUMENT_BYTES_MAX = 64 * 1024;
 
 /** Returns the matching documents, or undefined if the fast path does not apply. */
-export function fewDocuments(
+export function tryEqualityLookup(
   view: ReadView,
   bucket: Bucket,
-  { filter, counts }: Selection,
+  { filter, counts }: DocumentSelection,
 ): readonly Buffer[] | undefined {
   for (const plan of equalityPlans(bucket, filter.node)) {
     const candidates = candidatesOf(view, bucket, plan);
@@ -51,7 +51,7 @@ function candidatesOf(view: ReadView, bucket: Bucket, plan: DirectPlan): Buffer[
 }
 
 /** A cursor over documents that are already in memory. */
-export class ListedCursor implements DocumentCursor {
+export class InMemoryCursor implements DocumentCursor {
   #documents: readonly Buffer[];
 
   constructor(documents: readonly Buffer[]) {

@@ -16,13 +16,13 @@ import type { VectorDefinition } from "../../models/documents/vector/vector-inde
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise, VectorRequest } from "./documents-api.ts";
-import type { ReadParts } from "./read-documents.ts";
-import { queryContext, Selection } from "./selection.ts";
+import type { DocumentReadParts } from "./read-documents.ts";
+import { queryContext, DocumentSelection } from "./selection.ts";
 import type { SelectionContext } from "./selection.ts";
 import { StepReader } from "./step-reader.ts";
-import type { VectorImages } from "./vector-images.ts";
+import type { VectorIndexCache } from "./vector-images.ts";
 
-export type VectorParts = ReadParts & { readonly images?: VectorImages | undefined };
+export type VectorParts = DocumentReadParts & { readonly images?: VectorIndexCache | undefined };
 
 /** The maximum total size of the documents that one search returns. */
 const RESULT_BYTES_MAX = 256 * 1024 * 1024;
@@ -36,7 +36,9 @@ export function findVectors(
   const environment = queryContext(parts, bucket, request);
   const { field, index } = request;
   const chosen =
-    index === undefined ? indexOfField(bucket, field) : indexOfStage(bucket, { field, index });
+    index === undefined
+      ? indexOfField(bucket, field)
+      : findVectorSearchIndex(bucket, { field, index });
   if (chosen === undefined) return [];
   const search = searchIn({ bucket, environment, ...chosen }, request);
   const { projection: spec, filter = new Map() } = request;
@@ -48,7 +50,8 @@ export function findVectors(
   const reader = new StepReader<VectorMatch>({
     ...parts,
     context,
-    open: (view) => searchVectors(view, withImage(search, { images: parts.images, context })),
+    open: (view) =>
+      searchVectors(view, withCachedVectors(search, { images: parts.images, context })),
     maxTimeMs: request.maxTimeMs,
   });
   const reading = reader.read({
@@ -72,32 +75,32 @@ function tooLarge(count: number): Error {
   return mqlError("BSONObjectTooLarge", `${text}: ask for fewer`, { kind: "TOO_LARGE" });
 }
 
-export interface StagePlace {
+export interface VectorStageContext {
   readonly bucket: Bucket | undefined;
   readonly environment: SelectionContext;
   /**
    * Access to the in-memory vector indexes. Omitted if the view may be older than the session's
    * current state.
    */
-  readonly current?: ImageUser | undefined;
+  readonly current?: VectorCacheAccess | undefined;
 }
 
 /** Yields the results of $vectorSearch as the input of the remaining pipeline. */
 export function* vectorResults(
   view: ReadView,
   query: VectorQuery,
-  { bucket, environment, current }: StagePlace,
+  { bucket, environment, current }: VectorStageContext,
 ): Steps<BsonDocument> {
-  const found = bucket && indexOfStage(bucket, query);
+  const found = bucket && findVectorSearchIndex(bucket, query);
   if (bucket === undefined || found === undefined) return;
   const search = searchIn({ bucket, environment, ...found }, query);
-  for (const match of searchVectors(view, current ? withImage(search, current) : search)) {
+  for (const match of searchVectors(view, current ? withCachedVectors(search, current) : search)) {
     yield match && scoredDocument(match.score, match.document);
   }
 }
 
-interface ImageUser {
-  readonly images: VectorImages | undefined;
+interface VectorCacheAccess {
+  readonly images: VectorIndexCache | undefined;
   readonly context: CallContext;
 }
 
@@ -105,7 +108,10 @@ interface ImageUser {
  * Makes a search use the in-memory copy of its index if possible. Must be called when reading
  * begins, because the copy reflects the current durable state.
  */
-function withImage(search: VectorSearch, { images, context }: ImageUser): VectorSearch {
+function withCachedVectors(
+  search: VectorSearch,
+  { images, context }: VectorCacheAccess,
+): VectorSearch {
   const hasOwnView = !context.isAutocommit || context.pending;
   const isTooNew = images !== undefined && context.readsBefore(images.changedAt);
   if (hasOwnView || isTooNew || !search.hasRows) return search;
@@ -133,7 +139,7 @@ function searchIn(
   if (ready === undefined) {
     throw mqlError("BadValue", "Vector must be non-zero and consist of 32-bit floats");
   }
-  const selection = new Selection(bucket, { filter }, environment);
+  const selection = new DocumentSelection(bucket, { filter }, environment);
   return {
     bucketId: bucket.id,
     indexId: index.id,
@@ -177,7 +183,7 @@ function indexOfField(bucket: Bucket, field: string): VectorIndex {
  * Finds the index that $vectorSearch names. Returns undefined for an unknown name, for which Atlas
  * returns no documents.
  */
-export function indexOfStage(
+export function findVectorSearchIndex(
   bucket: Bucket,
   query: Pick<VectorQuery, "index" | "field">,
 ): VectorIndex | undefined {

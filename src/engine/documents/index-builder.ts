@@ -38,10 +38,10 @@ import { RowsLockedError } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
-import { isOfDocument } from "./insert-documents.ts";
-import type { WriteParts } from "./insert-documents.ts";
+import { isDocumentError } from "./insert-documents.ts";
+import type { DocumentWriteParts } from "./insert-documents.ts";
 import { SLICE_MS } from "./step-reader.ts";
-import { WritePace } from "./write-pace.ts";
+import { WriteThrottle } from "./write-pace.ts";
 
 /** The retry delay after a transient failure, such as a full disk. */
 const RETRY_MS = 1_000;
@@ -54,7 +54,7 @@ const HAS_DUPLICATES =
   "duplicates are refused. Change or delete the extra ones " +
   "(see docs/operations/upgrading.md). The first is";
 
-export interface IndexBuilderParts extends WriteParts {
+export interface IndexBuilderParts extends DocumentWriteParts {
   readonly namespaceName: (id: number) => string | undefined;
   readonly warn: (message: string) => void;
 }
@@ -74,7 +74,7 @@ interface BucketName {
 }
 
 /** An index that is being built, with the current definition of its bucket. */
-interface Place {
+interface BuildTarget {
   readonly bucket: Bucket;
   readonly index: Index;
 }
@@ -116,7 +116,7 @@ export class IndexBuilder {
     const running = this.#builds.get(indexId);
     if (running !== undefined) return running.done;
     const done = this.#build(indexId, name).finally(() => {
-      this.#tellFilled(indexId);
+      this.#notifyFilled(indexId);
       this.#builds.delete(indexId);
       this.#fills.delete(indexId);
     });
@@ -139,7 +139,7 @@ export class IndexBuilder {
     return new Promise((resolve) => this.#builds.get(indexId)?.onFilled.push(resolve));
   }
 
-  #tellFilled(indexId: number): void {
+  #notifyFilled(indexId: number): void {
     for (const tell of this.#builds.get(indexId)?.onFilled.splice(0) ?? []) tell();
   }
 
@@ -151,7 +151,7 @@ export class IndexBuilder {
 
   async #build(indexId: number, known: BucketName | undefined): Promise<void> {
     const { shard } = this.#parts;
-    const pace = new WritePace(this.#parts);
+    const pace = new WriteThrottle(this.#parts);
     let name = known;
     let isBuiltElsewhere = this.#parts.buckets.shard !== 0;
     const locked: RowsLockedError[] = [];
@@ -160,7 +160,7 @@ export class IndexBuilder {
         const isReading = this.#fills.get(indexId)?.isWriting === false;
         await (locked.pop()?.rerun(async () => {}) ?? (isReading ? pace.turn() : pace.next()));
         if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
-        if (!isBuiltElsewhere) await this.#buildElsewhere(indexId, name);
+        if (!isBuiltElsewhere) await this.#buildOnOtherShards(indexId, name);
         isBuiltElsewhere = true;
         shard.spread?.requireDocuments?.();
         const place = shard.run((tx) => {
@@ -172,15 +172,15 @@ export class IndexBuilder {
         if (state === "failed") throw mqlError("CannotCreateIndex", error);
         name = place.bucket;
         if (place.isDone) return await shard.tipDurable();
-        if (!lacksUniqueEntries(shard.tip, place.index)) this.#tellFilled(indexId);
+        if (!lacksUniqueEntries(shard.tip, place.index)) this.#notifyFilled(indexId);
       } catch (error) {
         if (error instanceof RowsLockedError) {
           locked.push(error);
           continue;
         }
-        if (isOfDocument(error)) await this.#fail(indexId, error.message);
-        if (!canPass(error)) throw error;
-        this.#tellFilled(indexId);
+        if (isDocumentError(error)) await this.#fail(indexId, error.message);
+        if (!isTransient(error)) throw error;
+        this.#notifyFilled(indexId);
         await this.#pause(error);
         // The request drops its indexes, which needs the log to have recovered during the pause.
         if (error.code === "DISK_FULL" && !this.#isClosed) {
@@ -194,7 +194,7 @@ export class IndexBuilder {
    * Builds the index on the bucket's other shards. They go first, because the index's state on
    * shard 0 represents the whole bucket.
    */
-  #buildElsewhere(indexId: number, name: BucketName | undefined): Promise<void> | undefined {
+  #buildOnOtherShards(indexId: number, name: BucketName | undefined): Promise<void> | undefined {
     const { shard, buckets } = this.#parts;
     const bucket = this.#find(shard.tip, indexId, name)?.bucket;
     if (bucket === undefined || isOnlyOn(bucket, 0)) return undefined;
@@ -220,7 +220,7 @@ export class IndexBuilder {
   }
 
   /** Finds an index by id. `known` is only a hint, because the bucket may have been renamed. */
-  #find(view: ReadView, indexId: number, known: BucketName | undefined): Place | undefined {
+  #find(view: ReadView, indexId: number, known: BucketName | undefined): BuildTarget | undefined {
     const { catalog } = this.#parts.buckets;
     const bucket = known && catalog.find(view, known.namespaceId, known.name);
     for (const each of bucket === undefined ? catalog.list(view) : [bucket]) {
@@ -231,7 +231,7 @@ export class IndexBuilder {
   }
 
   /** Runs the build for one time slice. Returns true when the build is finished. */
-  #slice(tx: Transaction, place: Place): boolean {
+  #slice(tx: Transaction, place: BuildTarget): boolean {
     const { bucket, index } = place;
     if (index.state !== "building" && !hasDuplicates(index)) return true;
     if (index.hasStaleEntries === true) {
@@ -253,7 +253,7 @@ export class IndexBuilder {
       const warning = `Unique index ${this.#nameOf(place)} ${HAS_DUPLICATES}: ${duplicate}`;
       tx.onDurable(() => this.#parts.warn(warning));
     }
-    finishBuild(this.#parts, tx, { namespace, bucket, index, duplicate });
+    finishIndexBuild(this.#parts, tx, { namespace, bucket, index, duplicate });
     return true;
   }
 
@@ -261,7 +261,7 @@ export class IndexBuilder {
    * Adds or checks entries. Returns the new checkpoint, "" if the checkpoint is unchanged, or
    * undefined if the build is finished.
    */
-  #advance(tx: Transaction, place: Place): string | undefined {
+  #advance(tx: Transaction, place: BuildTarget): string | undefined {
     const { bucket, index } = place;
     const { clock, buckets } = this.#parts;
     const deadline = clock.monotonic() + SLICE_MS;
@@ -286,7 +286,7 @@ export class IndexBuilder {
 
   #fill(
     tx: Transaction,
-    { bucket, index, reached }: Place & { readonly reached: string | undefined },
+    { bucket, index, reached }: BuildTarget & { readonly reached: string | undefined },
     slice: Omit<FillSlice, "bytesMax">,
   ): string | undefined {
     let fill = this.#fills.get(index.id);
@@ -304,7 +304,7 @@ export class IndexBuilder {
     return { id, name: this.#parts.namespaceName(id) ?? "" };
   }
 
-  #nameOf({ bucket, index }: Place): string {
+  #nameOf({ bucket, index }: BuildTarget): string {
     return `'${index.name}' of ${this.#namespaceOf(bucket).name}.${bucket.name}`;
   }
 
@@ -333,10 +333,13 @@ function wasInUse(index: Index): boolean {
 }
 
 /** Marks an index as ready after all its entries have been added. */
-export function finishBuild(
-  { buckets }: WriteParts,
+export function finishIndexBuild(
+  { buckets }: DocumentWriteParts,
   tx: Transaction,
-  place: Place & { readonly namespace: SessionNamespace; readonly duplicate?: string | undefined },
+  place: BuildTarget & {
+    readonly namespace: SessionNamespace;
+    readonly duplicate?: string | undefined;
+  },
 ): void {
   const { catalog } = buckets;
   const { namespaceId, name } = place.bucket;
@@ -355,7 +358,7 @@ export function withoutIndex(bucket: Bucket, indexId: number): Bucket {
 }
 
 /** Returns true for a transient error of the log or the disk. */
-function canPass(error: unknown): error is CronosError {
+function isTransient(error: unknown): error is CronosError {
   return isCronosError(error) && (error.kind === "retry" || error.code === "IO");
 }
 

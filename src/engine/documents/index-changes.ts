@@ -16,10 +16,10 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { IndexChange, MaybePromise } from "./documents-api.ts";
-import { indexOf } from "./index-definitions.ts";
-import type { WriteParts } from "./insert-documents.ts";
+import { requireIndex } from "./index-definitions.ts";
+import type { DocumentWriteParts } from "./insert-documents.ts";
 import { StepReader } from "./step-reader.ts";
-import type { Wish } from "./step-reader.ts";
+import type { ReadDecision } from "./step-reader.ts";
 
 /**
  * The maximum size of the duplicate ids that an error lists. Each id adds `LISTED_ID_BYTES` of
@@ -28,20 +28,20 @@ import type { Wish } from "./step-reader.ts";
 const LISTED_BYTES_MAX = 1024 * 1024;
 const LISTED_ID_BYTES = 16;
 
-interface Place {
+interface IndexInBucket {
   readonly bucket: Bucket;
   readonly index: Index;
 }
 
 export class IndexChanges {
-  readonly #parts: WriteParts;
+  readonly #parts: DocumentWriteParts;
   /**
    * The ids of the indexes that are being scanned for duplicates. They must keep rejecting new
    * duplicates until the scan ends.
    */
   readonly #searched = new Set<number>();
 
-  constructor(parts: WriteParts) {
+  constructor(parts: DocumentWriteParts) {
     this.#parts = parts;
   }
 
@@ -78,20 +78,20 @@ export class IndexChanges {
     tx: Transaction,
     context: CallContext,
     { name, change }: { readonly name: string; readonly change: IndexChange },
-  ): Place {
+  ): IndexInBucket {
     const bucket = this.#parts.buckets.get(tx, context, name);
-    return { bucket, index: indexOf(bucket, change.index) };
+    return { bucket, index: requireIndex(bucket, change.index) };
   }
 
   /** Throws if there are duplicates. */
-  async #checkEntries(context: CallContext, { bucket, index }: Place): Promise<void> {
+  async #checkEntries(context: CallContext, { bucket, index }: IndexInBucket): Promise<void> {
     // Text and geo indexes do not enforce uniqueness.
     if (index.fields.length === 0) return;
     const place = { bucketId: bucket.id, indexId: index.id };
     const open = (view: ReadView) => findDuplicates(view, place);
     let groups: BsonValue[][] = [];
     let bytes = 0;
-    const take = ({ id, isFirst }: Duplicate): Wish => {
+    const take = ({ id, isFirst }: Duplicate): ReadDecision => {
       if (isFirst) groups.push([]);
       const { at, end } = encodeValue(id);
       bytes += end - at + LISTED_ID_BYTES;

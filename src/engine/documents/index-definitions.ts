@@ -34,15 +34,15 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import type { FillRequest } from "./document-calls.ts";
+import type { FillIndexesRequest } from "./document-calls.ts";
 import type { IndexInfo, IndexRequest, MaybePromise } from "./documents-api.ts";
-import { finishBuild, withoutIndex } from "./index-builder.ts";
-import { checked } from "./buckets.ts";
+import { finishIndexBuild, withoutIndex } from "./index-builder.ts";
+import { withConflictChecks } from "./buckets.ts";
 import type { IndexBuilder } from "./index-builder.ts";
-import { isOfDocument } from "./insert-documents.ts";
-import type { WriteParts } from "./insert-documents.ts";
+import { isDocumentError } from "./insert-documents.ts";
+import type { DocumentWriteParts } from "./insert-documents.ts";
 
-export interface IndexParts extends WriteParts {
+export interface IndexParts extends DocumentWriteParts {
   readonly builder: IndexBuilder;
 }
 
@@ -59,11 +59,11 @@ export interface CreatedIndexes {
 export function createIndexes(
   parts: IndexParts,
   context: CallContext,
-  { bucket, indexes, maxTimeMs }: AddedIndexes,
+  { bucket, indexes, maxTimeMs }: CreateIndexesRequest,
 ): MaybePromise<CreatedIndexes> {
   const { ids, added, ...created } = addIndexes(parts, context, { bucket, indexes });
   if (ids.length === 0) return created;
-  const run = context.transaction === undefined ? build : buildInside;
+  const run = context.transaction === undefined ? build : buildInTransaction;
   return run(parts, context, { bucket, ids, added, maxTimeMs }).then(() => created);
 }
 
@@ -71,14 +71,14 @@ export function createIndexes(
  * Like createIndexes(), but does not wait for long builds. If a document cannot be indexed, the
  * index is kept in the state "failed".
  */
-export function beginIndexes(
+export function startIndexBuilds(
   parts: IndexParts,
   context: CallContext,
-  { bucket, indexes }: AddedIndexes,
+  { bucket, indexes }: CreateIndexesRequest,
 ): MaybePromise<void> {
   const { ids, added } = addIndexes(parts, context, { bucket, indexes, keepsFailed: true });
   if (ids.length > 0 && context.transaction !== undefined) {
-    return buildInside(parts, context, { bucket, ids, added, keepsFailed: true });
+    return buildInTransaction(parts, context, { bucket, ids, added, keepsFailed: true });
   }
   const builds = ids.map((id) => parts.builder.build(id));
   if (builds.length === 0) return undefined;
@@ -87,12 +87,12 @@ export function beginIndexes(
 }
 
 /**
- * How long beginIndexes() waits for other shards, so that the index of a small bucket is ready when
- * it returns.
+ * How long startIndexBuilds() waits for other shards, so that the index of a small bucket is ready
+ * when it returns.
  */
 const SMALL_BUILD_MS = 500;
 
-interface Builds extends Pick<AddedIndexes, "bucket" | "maxTimeMs" | "keepsFailed"> {
+interface Builds extends Pick<CreateIndexesRequest, "bucket" | "maxTimeMs" | "keepsFailed"> {
   /** The ids of the indexes to wait for. `added` lists the indexes that this request defined. */
   readonly ids: readonly number[];
   readonly added: readonly number[];
@@ -111,7 +111,7 @@ async function build(parts: IndexParts, context: CallContext, builds: Builds): P
   } catch (error) {
     // After other errors, such as a shutdown, the builds resume later.
     const isAtLimit = isCronosError(error, "TIMEOUT") || isCronosError(error, "DISK_FULL");
-    if (!isOfDocument(error) && !isAtLimit) throw error;
+    if (!isDocumentError(error) && !isAtLimit) throw error;
     const left = parts.buckets.find(parts.shard.tip, context, bucket)?.indexes ?? [];
     for (const { id, name } of left) {
       if (added.includes(id)) dropIndexes(parts, context, { bucket, index: name });
@@ -123,7 +123,11 @@ async function build(parts: IndexParts, context: CallContext, builds: Builds): P
 }
 
 /** Builds the indexes of a small bucket on its shards, within the call's transaction. */
-async function buildInside(parts: IndexParts, context: CallContext, builds: Builds): Promise<void> {
+async function buildInTransaction(
+  parts: IndexParts,
+  context: CallContext,
+  builds: Builds,
+): Promise<void> {
   const { buckets } = parts;
   const { bucket: name, ids, keepsFailed = false } = builds;
   const namespace = context.namespace;
@@ -136,7 +140,7 @@ async function buildInside(parts: IndexParts, context: CallContext, builds: Buil
   } catch (error) {
     if (transaction.endedBy !== undefined) throw error;
     const isTooLarge = mongoCodeOf(error) === mongoCodes.OperationNotSupportedInTransaction;
-    const isKept = keepsFailed && isOfDocument(error) && !isTooLarge;
+    const isKept = keepsFailed && isDocumentError(error) && !isTooLarge;
     const left = added.reduce((now, index) => {
       if (!isKept) return withoutIndex(now, index.id);
       return withIndex(now, built(index, "failed", error.message));
@@ -146,23 +150,27 @@ async function buildInside(parts: IndexParts, context: CallContext, builds: Buil
     throw error;
   }
   transaction.savepoint(() => {
-    for (const index of added) finishBuild(parts, transaction, { namespace, bucket, index });
+    for (const index of added) finishIndexBuild(parts, transaction, { namespace, bucket, index });
   });
 }
 
-/** Performs one shard's part of buildInside(). */
-export function fillIndexes(parts: WriteParts, context: CallContext, request: FillRequest): void {
+/** Performs one shard's part of buildInTransaction(). */
+export function fillIndexes(
+  parts: DocumentWriteParts,
+  context: CallContext,
+  request: FillIndexesRequest,
+): void {
   const { buckets } = parts;
   const { bucket: name, definition } = request;
   const { namespace } = context;
   writeChecked(context, (tx) => {
     for (const index of decodeBucket(definition, namespace.id, name).indexes) {
       const bucket = buckets.get(tx, context, name);
-      if (!hasFewDocuments(tx, bucket)) throw tooLargeInside(name);
+      if (!hasFewDocuments(tx, bucket)) throw tooLargeForTransaction(name);
       buckets.catalog.save(tx, withIndex(bucket, index));
       addAllEntries(parts, tx, { namespace, name, index });
       // Shard 0 marks the index as ready only after all shards have succeeded.
-      if (buckets.shard !== 0) finishBuild(parts, tx, { namespace, bucket, index });
+      if (buckets.shard !== 0) finishIndexBuild(parts, tx, { namespace, bucket, index });
     }
   });
 }
@@ -172,7 +180,7 @@ function hasFewDocuments(view: ReadView, { id }: Bucket): boolean {
   return documents <= SMALL_DOCUMENTS && bytes <= SMALL_BYTES;
 }
 
-export interface AddedIndexes {
+export interface CreateIndexesRequest {
   readonly bucket: string;
   readonly indexes: readonly IndexRequest[];
   readonly keepsFailed?: boolean;
@@ -186,7 +194,7 @@ export interface AddedIndexes {
 function addIndexes(
   parts: IndexParts,
   context: CallContext,
-  { bucket: name, indexes, keepsFailed = false }: AddedIndexes,
+  { bucket: name, indexes, keepsFailed = false }: CreateIndexesRequest,
 ): CreatedIndexes & Pick<Builds, "ids" | "added"> {
   const { buckets } = parts;
   const namespace = buckets.namespaceToWrite(context);
@@ -210,13 +218,14 @@ function addIndexes(
         if (there?.state === "building" && !isInside && !isUsable) ids.push(there.id);
         continue;
       }
-      if (!isSmall && (context.isAtomic || (isInside && isHere))) throw tooLargeInside(name);
+      if (!isSmall && (context.isAtomic || (isInside && isHere)))
+        throw tooLargeForTransaction(name);
       buckets.catalog.save(tx, withIndex(now, index));
       if (searchIndexOf(index) === undefined) added.push(index.id);
       const place = { namespace, name, index };
       if (!isSmall && readsDocuments(index)) ids.push(index.id);
       else if (keepsFailed) buildOrFail(parts, tx, place);
-      else buildAtOnce(parts, tx, place);
+      else buildSynchronously(parts, tx, place);
       now = buckets.findIn(tx, namespace, name) as Bucket;
     }
     const count = (each: Bucket): number => partsOf(each, undefined).length + 1;
@@ -239,7 +248,7 @@ function withoutReplaced(tx: Transaction, bucket: Bucket, added: readonly IndexR
 }
 
 function writeChecked<T>(context: CallContext, operation: (tx: Transaction) => T): T {
-  return context.write((tx) => checked(tx, () => operation(tx)));
+  return context.write((tx) => withConflictChecks(tx, () => operation(tx)));
 }
 
 function nameOf({ name, key }: IndexRequest): string {
@@ -260,7 +269,7 @@ function define(tx: Transaction, bucket: Bucket, request: IndexRequest): Index |
   return { ...index, id: takeId(tx) };
 }
 
-function tooLargeInside(name: string): Error {
+function tooLargeForTransaction(name: string): Error {
   return mqlError(
     "OperationNotSupportedInTransaction",
     `Cannot create new indexes on existing collection ${name} in a multi-document transaction.`,
@@ -275,9 +284,9 @@ interface NewIndex {
 
 function buildOrFail(parts: IndexParts, tx: Transaction, place: NewIndex): void {
   try {
-    tx.savepoint(() => buildAtOnce(parts, tx, place));
+    tx.savepoint(() => buildSynchronously(parts, tx, place));
   } catch (error) {
-    if (!isOfDocument(error)) throw error;
+    if (!isDocumentError(error)) throw error;
     const { buckets } = parts;
     const bucket = buckets.findIn(tx, place.namespace, place.name) as Bucket;
     const failed = { ...place.index, state: "failed", error: error.message } as const;
@@ -285,14 +294,14 @@ function buildOrFail(parts: IndexParts, tx: Transaction, place: NewIndex): void 
   }
 }
 
-function buildAtOnce(parts: IndexParts, tx: Transaction, place: NewIndex): void {
+function buildSynchronously(parts: IndexParts, tx: Transaction, place: NewIndex): void {
   const { namespace, name, index } = place;
   const bucket = parts.buckets.findIn(tx, namespace, name) as Bucket;
   if (readsDocuments(index)) addAllEntries(parts, tx, place);
-  finishBuild(parts, tx, { namespace, bucket, index });
+  finishIndexBuild(parts, tx, { namespace, bucket, index });
 }
 
-function addAllEntries({ buckets }: WriteParts, tx: Transaction, place: NewIndex): void {
+function addAllEntries({ buckets }: DocumentWriteParts, tx: Transaction, place: NewIndex): void {
   const { namespace, name, index } = place;
   const bucket = buckets.findIn(tx, namespace, name) as Bucket;
   buckets.write(tx, { namespace, bucket }, (writer) => {
@@ -315,7 +324,7 @@ export function listIndexes(
   const ofAllParts = (index: Index): number => {
     const elsewhere = parts.buckets.router?.progressOf(index.id) ?? 0;
     const { shards } = placementOf(bucket);
-    return Math.min(1, (progressOf(view, bucket, index) + elsewhere) / shards.length);
+    return Math.min(1, (indexBuildProgress(view, bucket, index) + elsewhere) / shards.length);
   };
   const indexes = bucket.indexes.map((index) => ({
     ...index,
@@ -333,7 +342,7 @@ export function listIndexes(
 const listed = new WeakMap<Bucket, readonly IndexInfo[]>();
 
 /** Estimates the progress of a build, from 0 to 1, from the ids that it has read and written. */
-export function progressOf(view: ReadView, bucket: Bucket, index: Index): number {
+export function indexBuildProgress(view: ReadView, bucket: Bucket, index: Index): number {
   const written = reachedBy(view, index);
   if (written?.startsWith(CHECKING) === true) return 1;
   const { start, end } = rangeOf(documentsHead(bucket.id));
@@ -384,7 +393,7 @@ export function dropIndexes(
         kind: "NOT_FOUND",
       });
     }
-    const named = index === "*" ? undefined : indexOf(bucket, index);
+    const named = index === "*" ? undefined : requireIndex(bucket, index);
     const owner = named && searchIndexOf(named);
     const doomed = named === undefined || owner !== undefined ? partsOf(bucket, owner) : [named];
     let now = bucket;
@@ -409,7 +418,7 @@ function partsOf({ indexes }: Bucket, name: string | undefined): readonly Index[
 }
 
 /** Returns the index with this name or key. Throws IndexNotFound if there is none. */
-export function indexOf(bucket: Bucket, index: string | BsonDocument): Index {
+export function requireIndex(bucket: Bucket, index: string | BsonDocument): Index {
   if (index === "_id_" || (isDocument(index) && isIdKey(index))) {
     throw mqlError("InvalidOptions", "cannot drop _id index");
   }

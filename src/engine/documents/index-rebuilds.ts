@@ -16,7 +16,7 @@ import { within } from "../../ports/sleep.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import type { IndexBuilder, IndexBuilderParts } from "./index-builder.ts";
-import { isOfDocument } from "./insert-documents.ts";
+import { isDocumentError } from "./insert-documents.ts";
 
 /**
  * The maximum number of concurrent rebuilds. Each takes a few milliseconds of every event loop
@@ -26,7 +26,7 @@ const RUNNING_MAX = 2;
 /** The maximum number of writes that wait for a rebuild. Further writes are rejected. */
 const WAITING_MAX = 10_000;
 
-interface Place {
+interface RebuildTarget {
   readonly bucket: Bucket;
   readonly index: Index;
 }
@@ -56,7 +56,7 @@ export class IndexRebuilds {
   /** Starts the rebuilds. Must be called only on a leader, before its first write. */
   start(): void {
     const { buckets, shard, warn } = this.#parts;
-    const places: Place[] = [];
+    const places: RebuildTarget[] = [];
     for (const bucket of Array.from(buckets.catalog.list(shard.tip))) {
       if (bucket.indexes.some((index) => index.hasStaleEntries)) this.#dropStale(bucket);
       for (const index of bucket.indexes) {
@@ -115,13 +115,13 @@ export class IndexRebuilds {
     dropped.catch(() => {});
   }
 
-  async #run(places: Place[]): Promise<void> {
+  async #run(places: RebuildTarget[]): Promise<void> {
     this.#running++;
     for (let place = places.pop(); place !== undefined && !this.#isClosed; place = places.pop()) {
       const { bucket, index } = place;
       await this.#builder.build(index.id, bucket).catch((error: unknown) => {
         // The builder has already logged errors that a document caused.
-        if (this.#isClosed || isOfDocument(error) || isCronosError(error, "CLOSED")) return;
+        if (this.#isClosed || isDocumentError(error) || isCronosError(error, "CLOSED")) return;
         const { message } = toCronosError(error);
         this.#parts.warn(`Rebuild of index '${index.name}' of ${bucket.name} stopped: ${message}`);
       });
@@ -129,7 +129,7 @@ export class IndexRebuilds {
     this.#running--;
   }
 
-  #incomplete(context: CallContext, name: string): readonly Place[] {
+  #incomplete(context: CallContext, name: string): readonly RebuildTarget[] {
     const { buckets, shard } = this.#parts;
     const namespace = buckets.namespaceOf(context);
     const bucket = namespace && buckets.catalog.find(shard.tip, namespace.id, name);
@@ -142,7 +142,7 @@ export class IndexRebuilds {
    * Waits until the indexes have all entries. Returns early on a timeout or a stalled build, and
    * the write then fails with its own error.
    */
-  async #wait(places: readonly Place[], { maxTimeMs = 0 }: GuardedWrite): Promise<void> {
+  async #wait(places: readonly RebuildTarget[], { maxTimeMs = 0 }: GuardedWrite): Promise<void> {
     if (this.#waiting >= WAITING_MAX) return;
     this.#waiting++;
     const filled = places.map(({ bucket, index }) => this.#builder.filled(index.id, bucket));

@@ -17,27 +17,27 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import { idOf } from "./buckets.ts";
+import { documentIdOf } from "./buckets.ts";
 import type { Buckets } from "./buckets.ts";
-import { committedInSteps } from "./committed-in-steps.ts";
-import { Locked } from "./document-locks.ts";
+import { finishSteppedWrite } from "./committed-in-steps.ts";
+import { DocumentLockedError } from "./document-locks.ts";
 import type {
   FailedStatement,
   InsertRequest,
   InsertResult,
   MaybePromise,
 } from "./documents-api.ts";
-import { withTurns } from "./slow-values.ts";
-import { afterwards } from "./soon.ts";
+import { runSyncOrInTimeSlices } from "./slow-values.ts";
+import { andThen } from "./soon.ts";
 import { SLICE_MS } from "./step-reader.ts";
-import { WritePace } from "./write-pace.ts";
+import { WriteThrottle } from "./write-pace.ts";
 import type { WriteReceipts } from "./write-receipts.ts";
 
 /** The limits on the number and size of the documents that one operation inserts. */
 const OPERATION_DOCUMENTS = 250;
 const OPERATION_BYTES = 1024 * 1024;
 
-export interface WriteParts {
+export interface DocumentWriteParts {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly buckets: Buckets;
@@ -47,12 +47,12 @@ export interface WriteParts {
 }
 
 export function insertDocuments(
-  parts: WriteParts,
+  parts: DocumentWriteParts,
   context: CallContext,
   request: InsertRequest,
 ): MaybePromise<InsertResult> {
   const insert = new Insert(parts, context, request);
-  return afterwards(insert.validate(), () => {
+  return andThen(insert.validate(), () => {
     if (request.isAtomic === true) {
       return parts.buckets.locks.retrying(() => insert.all(), insert.deadline);
     }
@@ -61,7 +61,7 @@ export function insertDocuments(
 }
 
 /** Returns true if an error concerns one document rather than the whole database. */
-export function isOfDocument(error: unknown): error is CronosError {
+export function isDocumentError(error: unknown): error is CronosError {
   const isOfInput = isCronosError(error, "INVALID_ARGUMENT") || isCronosError(error, "TOO_LARGE");
   return isOfInput || isCronosError(error, "ALREADY_EXISTS");
 }
@@ -69,7 +69,7 @@ export function isOfDocument(error: unknown): error is CronosError {
 class Insert {
   /** The monotonic time at which validation and waiting for locks time out. */
   readonly deadline: number | undefined;
-  readonly #parts: WriteParts;
+  readonly #parts: DocumentWriteParts;
   readonly #context: CallContext;
   readonly #request: InsertRequest;
   readonly #namespace: SessionNamespace;
@@ -86,9 +86,9 @@ class Insert {
   /** The position of the next document to insert. */
   #at = 0;
   /** The lock that the next document is waiting for. */
-  #locked: Locked | undefined;
+  #locked: DocumentLockedError | undefined;
 
-  constructor(parts: WriteParts, context: CallContext, request: InsertRequest) {
+  constructor(parts: DocumentWriteParts, context: CallContext, request: InsertRequest) {
     this.#parts = parts;
     this.#context = context;
     this.#request = request;
@@ -113,7 +113,7 @@ class Insert {
     const validator = validatorOf(bucket, bypassValidation);
     const { deadline } = this;
     const validating = validator && this.#validating(validator, buckets.idsOf(bucket));
-    return validating && withTurns(validating, this.#parts, { context, deadline });
+    return validating && runSyncOrInTimeSlices(validating, this.#parts, { context, deadline });
   }
 
   *#validating(validator: Validator, newId: () => BsonValue): Working<void> {
@@ -124,7 +124,7 @@ class Insert {
         this.#validated[at] = document;
       } catch (error) {
         // The same error is thrown again when the document is written.
-        if (!isOfDocument(error)) throw error;
+        if (!isDocumentError(error)) throw error;
       }
     }
   }
@@ -141,8 +141,8 @@ class Insert {
     } catch (error) {
       throw this.#inserted > 0 && this.#context.isAutocommit ? partlyApplied(error) : error;
     }
-    const rest = this.#parts.shard.longWrites.run(() => this.#runOn());
-    return committedInSteps(this.#context, rest, () => this.#inserted > 0);
+    const rest = this.#parts.shard.longWrites.run(() => this.#runRemaining());
+    return finishSteppedWrite(this.#context, rest, () => this.#inserted > 0);
   }
 
   /** Inserts for one time slice. Returns true when all documents have been processed. */
@@ -154,7 +154,7 @@ class Insert {
       try {
         this.#writeNext(isLate);
       } catch (error) {
-        if (!(error instanceof Locked)) throw error;
+        if (!(error instanceof DocumentLockedError)) throw error;
         this.#locked = error;
         return false;
       }
@@ -163,8 +163,8 @@ class Insert {
     return true;
   }
 
-  async #runOn(): Promise<InsertResult> {
-    const pace = new WritePace(this.#parts);
+  async #runRemaining(): Promise<InsertResult> {
+    const pace = new WriteThrottle(this.#parts);
     do {
       await pace.next();
       if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.deadline);
@@ -220,7 +220,7 @@ class Insert {
 
   /** Rethrows an error unless it concerns only one document. A size limit ends a transaction. */
   #checkRecoverable(error: unknown): void {
-    if (!isOfDocument(error)) throw error;
+    if (!isDocumentError(error)) throw error;
     this.#context.throwIfEnded();
   }
 
@@ -259,7 +259,7 @@ class Insert {
           const document = withId(given, buckets.newId);
           writer.insert(document);
           newIds?.check(document, findElement(documents[at] as Buffer, 0, idName) === undefined);
-          if (this.#request.omitsIds !== true) written.push(idOf(document));
+          if (this.#request.omitsIds !== true) written.push(documentIdOf(document));
         }
         return written;
       });

@@ -22,14 +22,14 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import { committedInSteps } from "./committed-in-steps.ts";
-import { Locked } from "./document-locks.ts";
-import type { KeyChange, MaybePromise } from "./documents-api.ts";
-import type { WriteParts } from "./insert-documents.ts";
+import { finishSteppedWrite } from "./committed-in-steps.ts";
+import { DocumentLockedError } from "./document-locks.ts";
+import type { ShardKeyChange, MaybePromise } from "./documents-api.ts";
+import type { DocumentWriteParts } from "./insert-documents.ts";
 import { SLICE_MS, StepReader } from "./step-reader.ts";
-import { matchOf, PART_WORK, Verdicts } from "./verdicts.ts";
-import type { Match, Rules } from "./verdicts.ts";
-import { WritePace } from "./write-pace.ts";
+import { precomputeUpdate, OPERATION_WORK_MAX, PausableEvaluator } from "./verdicts.ts";
+import type { MatchedDocument, ModificationRules } from "./verdicts.ts";
+import { WriteThrottle } from "./write-pace.ts";
 
 /** The limits on the number and size of the documents that one part changes. */
 const PART_DOCUMENTS = 500;
@@ -40,15 +40,15 @@ const PART_BYTES = 1024 * 1024;
 const TRIES_MAX = 10;
 
 /** The documents to change, if the caller has already found them. */
-export interface ListedIds {
+export interface PreselectedIds {
   readonly ids: readonly BsonValue[];
   /** Receives the ids for which there is no document. */
   readonly missingIds: BsonValue[];
 }
 
 export interface Modification {
-  readonly keyChange?: KeyChange | undefined;
-  readonly listed?: ListedIds | undefined;
+  readonly keyChange?: ShardKeyChange | undefined;
+  readonly listed?: PreselectedIds | undefined;
   readonly namespace: SessionNamespace;
   readonly bucket: string;
   readonly isMulti: boolean;
@@ -66,7 +66,7 @@ export interface Modification {
   readonly onChanged?: ((tx: Transaction) => void) | undefined;
 }
 
-export interface PreparedModification extends Rules {
+export interface PreparedModification extends ModificationRules {
   /**
    * Writes one document. The operation may still be rolled back, so the result is recorded by the
    * returned function. `changed` is the updated document, or undefined if the update has no effect.
@@ -79,19 +79,19 @@ export interface PreparedModification extends Rules {
 }
 
 /** Thrown to roll back an operation that exceeds one time slice. */
-class TooLong extends Error {}
+class TimeSliceExceeded extends Error {}
 
 /**
  * Returns true if the error means that the operation exceeds the record size, not that a document
  * is too large.
  */
-function isOfOperation(error: unknown): boolean {
+function isRecordTooLarge(error: unknown): boolean {
   return isCronosError(error, "TOO_LARGE") && mongoCodeOf(error) === undefined;
 }
 
 /** Returns how many documents the filter found. */
 export function modifyDocuments(
-  parts: WriteParts,
+  parts: DocumentWriteParts,
   context: CallContext,
   modification: Modification,
 ): MaybePromise<number> {
@@ -107,9 +107,9 @@ export function modifyDocuments(
   return locks.retrying(() => modifyUnlocked(parts, context, modification), deadline);
 }
 
-/** Makes one attempt. If it throws `Locked`, nothing has been changed. */
+/** Makes one attempt. If it throws `DocumentLockedError`, nothing has been changed. */
 function modifyUnlocked(
-  parts: WriteParts,
+  parts: DocumentWriteParts,
   context: CallContext,
   modification: Modification,
 ): MaybePromise<number> {
@@ -137,8 +137,8 @@ function modifyUnlocked(
       return change(parts, tx, { modification, bucket, prepared, matches });
     });
   } catch (error) {
-    const isTooLarge = !isInTransaction && modification.isMulti && isOfOperation(error);
-    if (!(error instanceof TooLong) && !isTooLarge) throw error;
+    const isTooLarge = !isInTransaction && modification.isMulti && isRecordTooLarge(error);
+    if (!(error instanceof TimeSliceExceeded) && !isTooLarge) throw error;
     if (context.isAtomic) throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
   }
   return context.interruptions.during((checkInterrupt) => {
@@ -154,7 +154,7 @@ function modifyUnlocked(
  * operation after it has run, for example if a prepared transaction holds its rows.
  */
 function writeOrForget(
-  { buckets }: WriteParts,
+  { buckets }: DocumentWriteParts,
   { context, modification }: { readonly context: CallContext; readonly modification: Modification },
   operation: (tx: Transaction) => number,
 ): number {
@@ -181,25 +181,31 @@ function collect(
   let bytes = 0;
   for (const document of documents) {
     if (document === undefined) {
-      if (isLate()) throw new TooLong();
+      if (isLate()) throw new TimeSliceExceeded();
       continue;
     }
     found.push(document);
     if (!isMulti) break;
     bytes += document.length;
     const isTime = found.length % PART_DOCUMENTS === 0 && isLate();
-    if (isTime || (found.length > 1 && isTooMuch(found.length, bytes))) throw new TooLong();
+    if (isTime || (found.length > 1 && isTooMuch(found.length, bytes)))
+      throw new TimeSliceExceeded();
   }
   return found;
 }
 
-/** Computes the update of each document. Throws `TooLong` if the expressions need a pause. */
-function quickMatches(rules: Rules, documents: readonly Buffer[]): readonly Match[] {
-  const workMax = workMeter.done + PART_WORK;
-  const own = (document: Buffer): Match => matchOf(rules, document);
+/**
+ * Computes the update of each document. Throws `TimeSliceExceeded` if the expressions need a pause.
+ */
+function quickMatches(
+  rules: ModificationRules,
+  documents: readonly Buffer[],
+): readonly MatchedDocument[] {
+  const workMax = workMeter.done + OPERATION_WORK_MAX;
+  const own = (document: Buffer): MatchedDocument => precomputeUpdate(rules, document);
   return documents.map((document) => {
     const match = workMeter.done > workMax ? unfinished : attempt(own, document);
-    if (match === unfinished) throw new TooLong();
+    if (match === unfinished) throw new TimeSliceExceeded();
     return match;
   });
 }
@@ -208,10 +214,10 @@ interface Part {
   readonly modification: Modification;
   readonly bucket: Bucket;
   readonly prepared: PreparedModification;
-  readonly matches: readonly Match[];
+  readonly matches: readonly MatchedDocument[];
 }
 
-function change({ buckets }: WriteParts, tx: Transaction, part: Part): number {
+function change({ buckets }: DocumentWriteParts, tx: Transaction, part: Part): number {
   const { modification, bucket, prepared, matches } = part;
   if (matches.length === 0) return 0;
   const { namespace, skipsValidator, keyChange } = modification;
@@ -230,25 +236,25 @@ type Interruptible = Modification & { readonly checkInterrupt: () => void };
 
 /** Runs a modification that needs more than one time slice. */
 class LongModification {
-  readonly #parts: WriteParts;
+  readonly #parts: DocumentWriteParts;
   readonly #context: CallContext;
   readonly #modification: Interruptible;
   readonly #deadline: number | undefined;
-  readonly #verdicts: Verdicts<Match | undefined>;
+  readonly #evaluator: PausableEvaluator<MatchedDocument | undefined>;
   /** Throws when the operation must end. */
   readonly #check: () => void;
   #found = 0;
   /** The listed keys that had no document when they were last read. */
   #missing: Set<Key> | undefined;
   /** The lock that the next documents are waiting for. */
-  #locked: Locked | undefined;
+  #locked: DocumentLockedError | undefined;
 
-  constructor(parts: WriteParts, context: CallContext, modification: Interruptible) {
+  constructor(parts: DocumentWriteParts, context: CallContext, modification: Interruptible) {
     this.#parts = parts;
     this.#context = context;
     this.#modification = modification;
     this.#deadline = parts.buckets.locks.deadlineOf(modification.maxTimeMs);
-    this.#verdicts = new Verdicts(parts, this.#deadline);
+    this.#evaluator = new PausableEvaluator(parts, this.#deadline);
     this.#check = () => {
       parts.shard.longWrites.checkTime();
       modification.checkInterrupt();
@@ -264,7 +270,7 @@ class LongModification {
     const reader = this.#reader();
     const keys: Key[] = [];
     try {
-      while (!reader.isDone) await reader.read(this.#taker(keys, Number.POSITIVE_INFINITY));
+      while (!reader.isDone) await reader.read(this.#keyCollector(keys, Number.POSITIVE_INFINITY));
     } finally {
       reader.close();
     }
@@ -272,9 +278,9 @@ class LongModification {
     let at = 0;
     try {
       while (at < keys.length) {
-        if (at > 0) await this.#turn();
+        if (at > 0) await this.#nextTick();
         at = savepoint.write(() => this.#writeFrom(keys, at));
-        if (this.#verdicts.isWaiting) await this.#verdicts.finish(this.#check);
+        if (this.#evaluator.isWaiting) await this.#evaluator.finish(this.#check);
       }
     } catch (error) {
       if (this.#found > 0) savepoint.undo(error);
@@ -286,7 +292,7 @@ class LongModification {
   async inParts(): Promise<number> {
     const { isMulti } = this.#modification;
     for (let tries = 0; tries < TRIES_MAX; tries++) {
-      await committedInSteps(this.#context, this.#once(), () => isMulti && this.#found > 0);
+      await finishSteppedWrite(this.#context, this.#once(), () => isMulti && this.#found > 0);
       if (isMulti || this.#found > 0 || !this.#hadCandidates) break;
     }
     return this.#found;
@@ -295,7 +301,7 @@ class LongModification {
   #hadCandidates = false;
 
   async #once(): Promise<void> {
-    const pace = new WritePace(this.#parts);
+    const pace = new WriteThrottle(this.#parts);
     // The snapshot must include the session's earlier writes.
     await this.#context.settled();
     const reader = this.#reader();
@@ -303,7 +309,7 @@ class LongModification {
     try {
       while (!reader.isDone) {
         const keys: Key[] = [];
-        await reader.read(this.#taker(keys, PART_DOCUMENTS));
+        await reader.read(this.#keyCollector(keys, PART_DOCUMENTS));
         this.#hadCandidates ||= keys.length > 0;
         await this.#writeAll(keys, pace);
       }
@@ -312,26 +318,26 @@ class LongModification {
     }
   }
 
-  async ofListed({ ids, missingIds }: ListedIds): Promise<number> {
+  async ofListed({ ids, missingIds }: PreselectedIds): Promise<number> {
     const keys = ids.map((id) => shortKey(orderedKey(id), ID_KEY_BYTES_MAX));
     const missing = (this.#missing = new Set());
-    const steps = this.#writeAll(keys, new WritePace(this.#parts));
-    await committedInSteps(this.#context, steps, () => this.#found > 0);
+    const steps = this.#writeAll(keys, new WriteThrottle(this.#parts));
+    await finishSteppedWrite(this.#context, steps, () => this.#found > 0);
     missingIds.push(...ids.filter((_, at) => missing.has(keys[at] as Key)));
     return this.#found;
   }
 
-  async #writeAll(keys: readonly Key[], pace: WritePace): Promise<void> {
+  async #writeAll(keys: readonly Key[], pace: WriteThrottle): Promise<void> {
     for (let at = 0; at < keys.length;) {
       await pace.next();
       if (this.#locked) await this.#parts.buckets.locks.released(this.#locked, this.#deadline);
       this.#locked = undefined;
       at = this.#writeFrom(keys, at);
-      if (this.#verdicts.isWaiting) await this.#verdicts.finish(this.#check);
+      if (this.#evaluator.isWaiting) await this.#evaluator.finish(this.#check);
     }
   }
 
-  #turn(): Promise<void> {
+  #nextTick(): Promise<void> {
     return new Promise((resolve) => this.#parts.clock.soon(resolve));
   }
 
@@ -356,7 +362,7 @@ class LongModification {
     return new StepReader({ ...this.#parts, context: this.#context, ...how });
   }
 
-  #taker(keys: Key[], max: number) {
+  #keyCollector(keys: Key[], max: number) {
     const { isMulti } = this.#modification;
     return {
       take: (document: Buffer): "more" | "pause" | "end" => {
@@ -380,18 +386,19 @@ class LongModification {
         at += this.#write(keys.slice(at, at + count), PART_BYTES);
         count *= 2;
       } catch (error) {
-        if (error instanceof Locked) {
+        if (error instanceof DocumentLockedError) {
           this.#locked = error;
           return at;
         }
         // An update can make documents much larger, so retry with fewer documents.
-        if (count === 1 || !isOfOperation(error)) throw error;
+        if (count === 1 || !isRecordTooLarge(error)) throw error;
         count = Math.ceil(count / 4);
         // Retry even if the time slice is over, because the next slice would begin with too many
         // documents again.
         continue;
       }
-      if (at >= keys.length || this.#verdicts.isWaiting || clock.monotonic() >= deadline) return at;
+      if (at >= keys.length || this.#evaluator.isWaiting || clock.monotonic() >= deadline)
+        return at;
     }
   }
 
@@ -408,12 +415,12 @@ class LongModification {
       const bucket = this.#parts.buckets.findIn(tx, namespace, modification.bucket);
       if (bucket === undefined) return 0;
       const prepared = modification.prepare(bucket);
-      const judge = (document: Buffer): Match | undefined => {
+      const judge = (document: Buffer): MatchedDocument | undefined => {
         if (!prepared.selection.filter.matches(document)) return undefined;
-        return matchOf(prepared, document);
+        return precomputeUpdate(prepared, document);
       };
-      const matches: Match[] = [];
-      const workMax = workMeter.done + PART_WORK;
+      const matches: MatchedDocument[] = [];
+      const workMax = workMeter.done + OPERATION_WORK_MAX;
       let bytes = 0;
       for (const [at, key] of keys.entries()) {
         const document = documentAt(tx, bucket.id, key);
@@ -424,7 +431,7 @@ class LongModification {
         this.#missing?.delete(key);
         const isFull = bytes + document.length > bytesMax && matches.length > 0;
         const isOver = isFull || workMeter.done > workMax;
-        const match = isOver ? unfinished : this.#verdicts.of(document, judge);
+        const match = isOver ? unfinished : this.#evaluator.of(document, judge);
         if (match === unfinished) {
           done = at;
           break;

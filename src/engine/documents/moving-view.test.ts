@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { openWithRows } from "../../../test/support/test-shard.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { MovingView } from "./moving-view.ts";
+import { SwitchableView } from "./moving-view.ts";
 
 test("scans keep their position when they move to another view, in both directions", async () => {
   const { shard } = await openWithRows("a", "b", "c", "d", "e");
   for (const reverse of [false, true]) {
-    const view = new MovingView(shard.durable);
+    const view = new SwitchableView(shard.durable);
     const rows = view.range("a", "e", { reverse, limit: 3 })[Symbol.iterator]();
     const next = (): string | undefined => rows.next().value?.[0];
     const found = [next()];
@@ -41,7 +41,7 @@ test("scans continue in a newer view, if available, when their snapshot is revok
   };
   for (const newer of [shard.durable, undefined]) {
     isEnded = false;
-    const view = new MovingView(old, () => newer);
+    const view = new SwitchableView(old, () => newer);
     const rows = view.range("a", undefined)[Symbol.iterator]();
     assert.equal(rows.next().value?.[0], "a");
     isEnded = true;

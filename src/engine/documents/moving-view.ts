@@ -9,9 +9,9 @@ import type { Key } from "../../base/key.ts";
 import type { CheckedView, TrackedQuery } from "../../shard/transaction.ts";
 import type { RangeOptions, ReadView, Row } from "../../store/base-tree.ts";
 
-export class MovingView implements CheckedView {
+export class SwitchableView implements CheckedView {
   #target: CheckedView;
-  readonly #open = new Set<MovingRange>();
+  readonly #open = new Set<SwitchableRange>();
   readonly #renew: () => ReadView | undefined;
 
   constructor(target: ReadView, renew: () => ReadView | undefined = () => undefined) {
@@ -29,7 +29,7 @@ export class MovingView implements CheckedView {
     try {
       return this.#target.get(key);
     } catch (error) {
-      this.#goOn(error);
+      this.#renewOrThrow(error);
       return this.#target.get(key);
     }
   }
@@ -38,15 +38,15 @@ export class MovingView implements CheckedView {
    * Moves to a newer snapshot if the error means that the current one was revoked, and rethrows
    * otherwise.
    */
-  readonly #goOn = (error: unknown): void => {
+  readonly #renewOrThrow = (error: unknown): void => {
     const newer = isCronosError(error, "OVERLOADED") ? this.#renew() : undefined;
     if (newer === undefined) throw error;
     this.moveTo(newer);
   };
 
   range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
-    const parts = { target: this.#target, open: this.#open, goOn: this.#goOn };
-    return new MovingRange({ ...parts, start, end, options });
+    const parts = { target: this.#target, open: this.#open, goOn: this.#renewOrThrow };
+    return new SwitchableRange({ ...parts, start, end, options });
   }
 
   /** This method exists only while the target is a transaction. */
@@ -56,11 +56,11 @@ export class MovingView implements CheckedView {
 
   #forQuery(query: TrackedQuery): ReadView {
     const current = (): ReadView => this.#target.forQuery?.(query) ?? this.#target;
-    const parts = { open: this.#open, goOn: this.#goOn, viewAfterMove: current };
+    const parts = { open: this.#open, goOn: this.#renewOrThrow, viewAfterMove: current };
     return {
       get: (key) => current().get(key),
       range: (start, end, options = {}) => {
-        return new MovingRange({ ...parts, target: current(), start, end, options });
+        return new SwitchableRange({ ...parts, target: current(), start, end, options });
       },
     };
   }
@@ -73,7 +73,7 @@ export class MovingView implements CheckedView {
 
 interface RangeParts {
   readonly target: ReadView;
-  readonly open: Set<MovingRange>;
+  readonly open: Set<SwitchableRange>;
   readonly goOn: (error: unknown) => void;
   readonly start: Key;
   readonly end: Key | undefined;
@@ -82,9 +82,9 @@ interface RangeParts {
   readonly viewAfterMove?: () => ReadView;
 }
 
-class MovingRange implements IterableIterator<Row> {
-  readonly #open: Set<MovingRange>;
-  readonly #goOn: RangeParts["goOn"];
+class SwitchableRange implements IterableIterator<Row> {
+  readonly #open: Set<SwitchableRange>;
+  readonly #renewOrThrow: RangeParts["goOn"];
   readonly #options: RangeOptions;
   readonly #viewAfterMove: RangeParts["viewAfterMove"];
   #rows: Iterator<Row>;
@@ -96,7 +96,7 @@ class MovingRange implements IterableIterator<Row> {
   constructor({ target, open, goOn, start, end, options, viewAfterMove }: RangeParts) {
     this.#viewAfterMove = viewAfterMove;
     this.#open = open;
-    this.#goOn = goOn;
+    this.#renewOrThrow = goOn;
     this.#start = start;
     this.#end = end;
     this.#options = options;
@@ -124,7 +124,7 @@ class MovingRange implements IterableIterator<Row> {
     try {
       return this.#rows.next();
     } catch (error) {
-      this.#goOn(error);
+      this.#renewOrThrow(error);
       return this.#rows.next();
     }
   }

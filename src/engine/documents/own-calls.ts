@@ -4,10 +4,10 @@ import { entriesHead, rangeOf } from "../../models/documents/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import { aggregate, distinctResults, scanDocuments } from "./aggregate-documents.ts";
-import { noBucket } from "./buckets.ts";
+import { bucketNotFoundError } from "./buckets.ts";
 import type { DocumentCalls } from "./document-calls.ts";
 import type { BucketStats, FindRequest, MaybePromise, ModifyRequest } from "./documents-api.ts";
-import { explain } from "./explain.ts";
+import { explainDocumentQuery } from "./explain.ts";
 import { findVectors } from "./find-vectors.ts";
 import type { VectorParts } from "./find-vectors.ts";
 import { IndexChanges } from "./index-changes.ts";
@@ -15,7 +15,7 @@ import { fillIndexes } from "./index-definitions.ts";
 import type { IndexRebuilds } from "./index-rebuilds.ts";
 import { insertDocuments } from "./insert-documents.ts";
 import { checkDocuments, countDocuments, distinctValues, findDocuments } from "./read-documents.ts";
-import { SlowValues } from "./slow-values.ts";
+import { SlowExpressionCache } from "./slow-values.ts";
 import { deleteDocuments, findAndModify, updateDocuments } from "./update-documents.ts";
 import type { UpdateParts } from "./update-documents.ts";
 
@@ -24,7 +24,7 @@ const SAMPLE_ENTRIES = 100;
 
 type Parts = VectorParts & UpdateParts;
 
-export function ownCalls(parts: Parts, rebuilds: IndexRebuilds): DocumentCalls {
+export function localDocumentCalls(parts: Parts, rebuilds: IndexRebuilds): DocumentCalls {
   const indexChanges = new IndexChanges(parts);
   const update = pausing(parts, updateDocuments);
   const modify = pausing(parts, findAndModify);
@@ -55,7 +55,7 @@ export function ownCalls(parts: Parts, rebuilds: IndexRebuilds): DocumentCalls {
       const write = { bucket, maxTimeMs, isWhole: true };
       return rebuilds.guard(context, write, () => modify(context, single));
     },
-    explain: (context, request) => explain(parts, context, request),
+    explain: (context, request) => explainDocumentQuery(parts, context, request),
     searchVectors: (context, request) => findVectors(parts, context, request),
     fillIndexes: (context, request) => fillIndexes(parts, context, request),
     changeIndex: (context, request) => indexChanges.change(context, request.bucket, request),
@@ -77,7 +77,7 @@ function pausing<Request extends Pausable, T>(
     const isProjectedWrite = isMulti !== undefined && projection !== undefined;
     const hasAny = request.let !== undefined || isUpsert || isProjectedWrite;
     if (!hasAny || context.isAtomic) return run(parts, context, request);
-    const slowValues = new SlowValues(parts);
+    const slowValues = new SlowExpressionCache(parts);
     const deadline = parts.buckets.locks.deadlineOf(request.maxTimeMs);
     return slowValues.run(context, () => run({ ...parts, slowValues }, context, request), deadline);
   };
@@ -87,7 +87,7 @@ function statsOf({ buckets }: Parts, context: CallContext, name: string): Bucket
   const view = context.view();
   const namespace = buckets.namespaceOf(context);
   const bucket = namespace && buckets.findAny(view, namespace, name);
-  if (bucket === undefined) throw noBucket(`${context.namespaceName}.${name}`);
+  if (bucket === undefined) throw bucketNotFoundError(`${context.namespaceName}.${name}`);
   const { documents, bytes } = figuresOf(view, bucket.id);
   const indexes = bucket.indexes.map((index) => ({
     name: index.name,

@@ -23,36 +23,36 @@ import type { CallContext } from "../sessions/call-context.ts";
 import type { Buckets } from "./buckets.ts";
 import { DirectCursor } from "./direct-cursor.ts";
 import { StepCursor } from "./document-cursor.ts";
-import type { DocumentUse } from "./document-use.ts";
+import type { DocumentUsage } from "./document-use.ts";
 import type { DocumentCursor, FindRequest, MaybePromise } from "./documents-api.ts";
-import { fewDocuments, ListedCursor } from "./few-documents.ts";
-import { queryContext, Selection } from "./selection.ts";
+import { tryEqualityLookup, InMemoryCursor } from "./few-documents.ts";
+import { queryContext, DocumentSelection } from "./selection.ts";
 import type { QueryParts } from "./selection.ts";
 import { StepReader } from "./step-reader.ts";
 
-export interface ReadParts extends QueryParts {
+export interface DocumentReadParts extends QueryParts {
   readonly shard: Shard;
   readonly buckets: Buckets;
-  readonly use?: DocumentUse | undefined;
+  readonly use?: DocumentUsage | undefined;
 }
 
 /** A request, compiled for the bucket as the session sees it. */
-export interface Compiled {
+export interface CompiledRead {
   readonly bucket: Bucket | undefined;
   readonly environment: QueryContext;
-  readonly selection: Selection;
+  readonly selection: DocumentSelection;
   /** Returns true if nothing can have changed since the request was compiled. */
   readonly isOfNow: () => boolean;
 }
 
 export function compileRead(
-  parts: ReadParts,
+  parts: DocumentReadParts,
   context: CallContext,
   request: FindRequest,
-): Compiled {
+): CompiledRead {
   const bucket = parts.buckets.find(context.view(), context, request.bucket);
   const environment = queryContext(parts, bucket, request);
-  const selection = new Selection(bucket, request, environment);
+  const selection = new DocumentSelection(bucket, request, environment);
   return { bucket, environment, selection, isOfNow: unchangedSince(parts.shard, context) };
 }
 
@@ -68,21 +68,21 @@ function unchangedSince(shard: Shard, context: CallContext): () => boolean {
  * bucket's definition, and so possibly its indexes, differs in that view.
  */
 function selections(
-  parts: ReadParts,
+  parts: DocumentReadParts,
   request: FindRequest,
-  { bucket, selection, isOfNow }: Compiled,
-): (view: ReadView) => Selection {
+  { bucket, selection, isOfNow }: CompiledRead,
+): (view: ReadView) => DocumentSelection {
   return (view) => {
     if (isOfNow() || bucket === undefined) return selection;
     const now = parts.buckets.catalog.again(view, bucket);
     return now === bucket
       ? selection
-      : new Selection(now, request, queryContext(parts, now, request));
+      : new DocumentSelection(now, request, queryContext(parts, now, request));
   };
 }
 
 export function findDocuments(
-  parts: ReadParts,
+  parts: DocumentReadParts,
   context: CallContext,
   request: FindRequest,
 ): DocumentCursor {
@@ -90,7 +90,7 @@ export function findDocuments(
 }
 
 function findWithFilter(
-  given: ReadParts,
+  given: DocumentReadParts,
   context: CallContext,
   request: FindRequest,
 ): DocumentCursor {
@@ -108,7 +108,7 @@ function findWithFilter(
   const few = projection?.hasExpressions === true ? undefined : findFew(context, request, compiled);
   if (few !== undefined) {
     parts.use?.returned(few.length);
-    return new ListedCursor(projection ? few.map((document) => projection.apply(document)) : few);
+    return new InMemoryCursor(projection ? few.map((document) => projection.apply(document)) : few);
   }
   const open = (view: ReadView): Steps<Buffer> => {
     const documents = selectionIn(view).documents(view);
@@ -126,13 +126,13 @@ function findWithFilter(
 function findFew(
   context: CallContext,
   { skip, limit, hint, sort }: FindRequest,
-  { bucket, environment, selection }: Compiled,
+  { bucket, environment, selection }: CompiledRead,
 ): readonly Buffer[] | undefined {
   const isInside = !context.isAutocommit;
   if (bucket === undefined || isInside) return undefined;
   if (skip || sort?.size || hint !== undefined || environment.collation !== undefined)
     return undefined;
-  return fewDocuments(context.view(), bucket, selection)?.slice(0, limit);
+  return tryEqualityLookup(context.view(), bucket, selection)?.slice(0, limit);
 }
 
 /**
@@ -140,7 +140,7 @@ function findFew(
  * undefined.
  */
 function findDirectly(
-  parts: ReadParts,
+  parts: DocumentReadParts,
   context: CallContext,
   request: FindRequest,
 ): DocumentCursor | undefined {
@@ -173,7 +173,7 @@ function findDirectly(
 }
 
 function projectionOf(
-  parts: ReadParts,
+  parts: DocumentReadParts,
   bucket: Bucket,
   { projection = new Map(), filter = new Map(), ...request }: FindRequest,
 ): Projection | undefined {
@@ -189,7 +189,7 @@ function projected(documents: Steps<Buffer>, projection: Projection): Steps<Buff
 }
 
 export function countDocuments(
-  parts: ReadParts,
+  parts: DocumentReadParts,
   context: CallContext,
   request: FindRequest,
 ): MaybePromise<number> {
@@ -207,7 +207,7 @@ export function countDocuments(
 }
 
 export function distinctValues(
-  parts: ReadParts,
+  parts: DocumentReadParts,
   context: CallContext,
   request: FindRequest & { readonly path: string },
 ): MaybePromise<BsonArray> {
@@ -216,11 +216,11 @@ export function distinctValues(
   const { path, maxTimeMs } = request;
   const open = (view: ReadView): Steps<Buffer> => selectionIn(view).withDistinct(view, path);
   const { collation } = compiled.environment;
-  return distinctIn({ ...parts, context, maxTimeMs }, open, { path, collation });
+  return collectDistinctValues({ ...parts, context, maxTimeMs }, open, { path, collation });
 }
 
 /** Returns the distinct values at a path in any source of documents. */
-export function distinctIn(
+export function collectDistinctValues(
   parts: ReduceParts,
   open: (view: ReadView) => Steps<Buffer>,
   { path, collation }: { readonly path: string; readonly collation: Collation | undefined },
@@ -236,7 +236,7 @@ export function distinctIn(
 
 /** Checks that a bucket's indexes and statistics agree with its documents. */
 export function checkDocuments(
-  parts: ReadParts,
+  parts: DocumentReadParts,
   context: CallContext,
   { bucket: name, maxTimeMs }: { readonly bucket: string; readonly maxTimeMs: number | undefined },
 ): MaybePromise<BucketCheck> {
@@ -286,7 +286,7 @@ class DistinctValues {
   }
 }
 
-type ReduceParts = ReadParts & {
+type ReduceParts = DocumentReadParts & {
   readonly context: CallContext;
   readonly maxTimeMs: number | undefined;
 };

@@ -43,17 +43,17 @@ import { viewForCount } from "../../models/documents/query-views.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { DocumentUse } from "./document-use.ts";
+import type { DocumentUsage } from "./document-use.ts";
 import type { BucketRequest, FindRequest } from "./documents-api.ts";
-import type { SlowValues } from "./slow-values.ts";
+import type { SlowExpressionCache } from "./slow-values.ts";
 
 export interface QueryParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly memory?: SharedMemory | undefined;
-  readonly use?: Pick<DocumentUse, "examined"> | undefined;
+  readonly use?: Pick<DocumentUsage, "examined"> | undefined;
   /** Computes slow expressions with pauses. Omitted if the request has none or cannot pause. */
-  readonly slowValues?: SlowValues | undefined;
+  readonly slowValues?: SlowExpressionCache | undefined;
 }
 
 export interface SelectionContext extends QueryContext {
@@ -113,7 +113,7 @@ const everything: BsonDocument = new Map();
 const blank = encodeDocument(everything);
 const byDistance: BsonDocument = new Map([["distance", new Map([["$meta", "geoNearDistance"]])]]);
 
-export class Selection {
+export class DocumentSelection {
   readonly filter: Filter;
   readonly order: SortOrder | undefined;
   /** The numbers of keys and documents examined. */
@@ -242,7 +242,7 @@ export class Selection {
   /** Yields pauses while it counts, and finally the number of matching documents. */
   *count(view: ReadView): Steps<number> {
     const plan = this.countPlan();
-    if (plan.kind === "figures") return yield this.#countByFigures(view);
+    if (plan.kind === "figures") return yield this.#countFromStatistics(view);
     let count = 0;
     for (const match of this.#matchesBy(plan, view)) {
       if (match === undefined) yield undefined;
@@ -260,7 +260,7 @@ export class Selection {
   }
 
   #matchesBy(plan: CountPlan, view: ReadView): Steps<Buffer> {
-    if (plan.kind === "figures") return blanks(this.#countByFigures(view));
+    if (plan.kind === "figures") return blanks(this.#countFromStatistics(view));
     const bucket = this.#bucket;
     if (plan.plan === undefined || bucket === undefined) return [];
     const scan = asQuery({ ...this.#scan(view, bucket), isCount: true });
@@ -273,7 +273,7 @@ export class Selection {
     return skip === 0 && limit === undefined ? all : sliced(all, skip, limit);
   }
 
-  #countByFigures(view: ReadView): number {
+  #countFromStatistics(view: ReadView): number {
     const { skip = 0, limit = Number.POSITIVE_INFINITY } = this.#request;
     const id = this.#bucket?.id;
     const all = id === undefined ? 0 : figuresOf(viewForCount(view, id), id).documents;

@@ -21,14 +21,14 @@ const UNCONTENDED_RUNS = 5;
  * longer expression is retried until the document stays the same, as in MongoDB after a write
  * conflict.
  */
-export const CONTENDED_WORK = 16 * ATTEMPT_WORK;
+export const CONTENDED_DOCUMENT_WORK_MAX = 16 * ATTEMPT_WORK;
 
 export interface PausingParts {
   readonly clock: Clock;
   readonly memory?: SharedMemory | undefined;
 }
 
-interface Known {
+interface CachedValue {
   readonly input: Buffer | undefined;
   readonly value: unknown;
 }
@@ -43,9 +43,9 @@ class Postponed extends Error {
   }
 }
 
-export class SlowValues {
+export class SlowExpressionCache {
   readonly #parts: PausingParts;
-  readonly #known = new Map<string, Known>();
+  readonly #known = new Map<string, CachedValue>();
   #runs = 0;
 
   constructor(parts: PausingParts) {
@@ -61,7 +61,7 @@ export class SlowValues {
     const isKnown = known !== undefined && (input === undefined || known.input?.equals(input));
     if (isKnown === true) return known?.value as T;
     const keep = (): void => void this.#known.set(name, { input, value: compute() });
-    const workMax = this.#runs > UNCONTENDED_RUNS ? CONTENDED_WORK : ATTEMPT_WORK;
+    const workMax = this.#runs > UNCONTENDED_RUNS ? CONTENDED_DOCUMENT_WORK_MAX : ATTEMPT_WORK;
     if (withPauses(this.#parts.memory, () => attempt(keep, undefined, workMax)) === unfinished) {
       throw new Postponed(resumed(keep, undefined));
     }
@@ -76,7 +76,7 @@ export class SlowValues {
     const again = async (error: unknown): Promise<T> => {
       if (!(error instanceof Postponed)) throw error;
       await context.interruptions.during((check) => {
-        return inTurns(error.steps, this.#parts, { check, deadline });
+        return runInTimeSlices(error.steps, this.#parts, { check, deadline });
       });
       return this.run(context, request, deadline);
     };
@@ -92,9 +92,10 @@ export class SlowValues {
 }
 
 /**
- * Runs steps synchronously for one time slice, and continues with inTurns() if they are not done.
+ * Runs steps synchronously for one time slice, and continues with runInTimeSlices() if they are not
+ * done.
  */
-export function withTurns<T>(
+export function runSyncOrInTimeSlices<T>(
   steps: Working<T>,
   parts: PausingParts,
   { context, deadline }: { readonly context: CallContext; readonly deadline: number | undefined },
@@ -109,21 +110,21 @@ export function withTurns<T>(
       checkInterrupt();
       context.throwIfEnded();
     };
-    return inTurns(steps, parts, { check, deadline });
+    return runInTimeSlices(steps, parts, { check, deadline });
   });
 }
 
-export interface TurnLimits {
+export interface TimeSliceLimits {
   /** Throws to end the work. */
   readonly check: () => void;
   readonly deadline: number | undefined;
 }
 
 /** Runs steps to completion, yielding to the event loop after each time slice. */
-export async function inTurns<T>(
+export async function runInTimeSlices<T>(
   steps: Working<T>,
   { clock, memory }: PausingParts,
-  { check, deadline = Number.POSITIVE_INFINITY }: TurnLimits,
+  { check, deadline = Number.POSITIVE_INFINITY }: TimeSliceLimits,
 ): Promise<T> {
   try {
     for (let until = 0; ;) {

@@ -6,7 +6,7 @@ import { assert } from "../../base/assert.ts";
 import type { MaybePromise } from "./documents-api.ts";
 
 /** Like then(), but synchronous if the result is not a promise. */
-export function afterwards<T, R>(
+export function andThen<T, R>(
   result: MaybePromise<T>,
   next: (value: T) => MaybePromise<R>,
 ): MaybePromise<R> {
@@ -14,7 +14,7 @@ export function afterwards<T, R>(
 }
 
 /** Asserts that a result is synchronous, as it must be in an atomic session, and returns it. */
-export function atOnce<T>(result: MaybePromise<T>): T {
+export function expectSync<T>(result: MaybePromise<T>): T {
   assert(!(result instanceof Promise), "Nothing must wait in an atomic session");
   return result;
 }

@@ -17,7 +17,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
-import { MovingView } from "./moving-view.ts";
+import { SwitchableView } from "./moving-view.ts";
 
 /** The length of a time slice, after which work yields to the event loop. */
 export const SLICE_MS = 4;
@@ -30,11 +30,11 @@ const AWAITED_MS_MAX = 100;
 /**
  * A consumer's decision after an item: continue, stop until the next read(), or close the reader.
  */
-export type Wish = "more" | "pause" | "end";
+export type ReadDecision = "more" | "pause" | "end";
 
 /** Receives the items of a `StepReader`. */
-export interface Taker<T> {
-  take(item: T): Wish;
+export interface ItemConsumer<T> {
+  take(item: T): ReadDecision;
   /** Discards the items received since read() was called, because the query restarts. */
   clear(): void;
 }
@@ -56,10 +56,10 @@ export interface StepReaderParts {
   /** Whether the read is part of a write, and so continues after its client disconnects. */
   readonly isOfWrite?: boolean | undefined;
   /** The remote inputs, if the steps read from other shards instead of the view. */
-  readonly inputs?: AwaitedInputs | undefined;
+  readonly inputs?: RemoteQueryInputs | undefined;
 }
 
-export interface AwaitedInputs {
+export interface RemoteQueryInputs {
   /** The promise that the paused steps are waiting for, if any. It never rejects. */
   readonly awaited: Promise<void> | undefined;
   close(): void;
@@ -68,16 +68,16 @@ export interface AwaitedInputs {
 export class StepReader<T> {
   readonly #parts: StepReaderParts;
   readonly #deadline: number;
-  #view: MovingView;
+  #view: SwitchableView;
   /**
    * The running query. It is started by the first read, which determines the state that it sees.
    */
   #steps: Iterator<unknown> | undefined;
   #snapshot: Snapshot | undefined;
   /** Whether the view stays valid across event loop ticks, as a transaction or a snapshot does. */
-  #isLasting: boolean;
+  #hasStableView: boolean;
   /** Whether the reader is in a transaction, and so must see the transaction's later writes. */
-  readonly #isInside: boolean;
+  readonly #isInTransaction: boolean;
   /** Whether the view includes writes that are not durable yet. */
   #seesTip = false;
   #isDone = false;
@@ -87,9 +87,10 @@ export class StepReader<T> {
     this.#parts = parts;
     const hasLimit = maxTimeMs !== undefined && maxTimeMs > 0;
     this.#deadline = hasLimit ? clock.monotonic() + maxTimeMs : Number.POSITIVE_INFINITY;
-    this.#view = new MovingView(context.view(), this.#newer);
-    this.#isInside = !context.isAutocommit;
-    this.#isLasting = this.#isInside || context.hasSnapshot || parts.inputs !== undefined;
+    this.#view = new SwitchableView(context.view(), this.#renewSnapshot);
+    this.#isInTransaction = !context.isAutocommit;
+    this.#hasStableView =
+      this.#isInTransaction || context.hasSnapshot || parts.inputs !== undefined;
   }
 
   get isDone(): boolean {
@@ -97,35 +98,35 @@ export class StepReader<T> {
   }
 
   /** Passes items to `taker` until it asks to stop or the query ends. */
-  read(taker: Taker<T>): MaybePromise<void> {
+  read(taker: ItemConsumer<T>): MaybePromise<void> {
     if (this.#isDone) return undefined;
     const { context } = this.#parts;
     try {
       // Writes of the transaction since the last call must be seen.
-      if (this.#isInside || this.#steps === undefined) this.#view.moveTo(context.view());
-      if (this.#steps === undefined) this.#seesTip = !this.#isLasting && context.pending;
+      if (this.#isInTransaction || this.#steps === undefined) this.#view.moveTo(context.view());
+      if (this.#steps === undefined) this.#seesTip = !this.#hasStableView && context.pending;
       const isOver = this.#slice(taker, context.isAtomic);
       if (isOver && this.#isDone) return undefined;
-      if (!this.#isLasting && !this.#seesTip) this.#holdState();
-      if (isOver && this.#isLasting) return undefined;
+      if (!this.#hasStableView && !this.#seesTip) this.#holdState();
+      if (isOver && this.#hasStableView) return undefined;
     } catch (error) {
       this.close();
       throw error;
     }
-    return context.interruptions.during((check) => this.#readOn(taker, check));
+    return context.interruptions.during((check) => this.#readRemaining(taker, check));
   }
 
-  async #readOn(taker: Taker<T>, checkInterrupt: () => void): Promise<void> {
+  async #readRemaining(taker: ItemConsumer<T>, checkInterrupt: () => void): Promise<void> {
     const { context, shard, isOfWrite = false } = this.#parts;
     try {
       if (this.#seesTip) await this.#beginAgain(taker);
-      else await this.#turn();
+      else await this.#pause();
       while (!this.#isDone && !this.#slice(taker, false)) {
-        await this.#turn();
+        await this.#pause();
         shard.longWrites.checkTime();
         checkInterrupt();
         context.throwIfEnded();
-        if (!isOfWrite && context.isAbandoned) throw clientGone();
+        if (!isOfWrite && context.isAbandoned) throw clientDisconnected();
       }
     } catch (error) {
       this.close();
@@ -133,13 +134,13 @@ export class StepReader<T> {
     }
   }
 
-  #turn(): Promise<void> {
+  #pause(): Promise<void> {
     const { inputs, clock } = this.#parts;
     if (inputs?.awaited !== undefined) return within(clock, AWAITED_MS_MAX, inputs.awaited);
     return new Promise((resolve) => clock.soon(resolve));
   }
 
-  async #beginAgain(taker: Taker<T>): Promise<void> {
+  async #beginAgain(taker: ItemConsumer<T>): Promise<void> {
     await this.#parts.context.settled();
     // If the reader was closed while it waited, a new snapshot would never be released.
     if (this.#isDone) return;
@@ -147,19 +148,19 @@ export class StepReader<T> {
     this.#view.close();
     taker.clear();
     this.#snapshot = this.#parts.shard.snapshot();
-    this.#view = new MovingView(this.#snapshot, this.#newer);
+    this.#view = new SwitchableView(this.#snapshot, this.#renewSnapshot);
     this.#steps = this.#open();
-    this.#isLasting = true;
+    this.#hasStableView = true;
     this.#seesTip = false;
   }
 
   #holdState(): void {
     this.#snapshot = this.#parts.shard.snapshot();
     this.#view.moveTo(this.#snapshot);
-    this.#isLasting = true;
+    this.#hasStableView = true;
   }
 
-  readonly #newer = (): ReadView | undefined => {
+  readonly #renewSnapshot = (): ReadView | undefined => {
     const { shard, mayMoveOn } = this.#parts;
     if (this.#snapshot === undefined || mayMoveOn?.() !== true) return undefined;
     this.#snapshot.release();
@@ -167,12 +168,12 @@ export class StepReader<T> {
   };
 
   /** Reads for one time slice. Returns true if this read() is complete. */
-  #slice(taker: Taker<T>, isEndless: boolean): boolean {
+  #slice(taker: ItemConsumer<T>, isEndless: boolean): boolean {
     if (isEndless) return this.#take(taker, true);
     return withPauses(this.#parts.memory, () => this.#take(taker, false));
   }
 
-  #take(taker: Taker<T>, isEndless: boolean): boolean {
+  #take(taker: ItemConsumer<T>, isEndless: boolean): boolean {
     const { clock } = this.#parts;
     const steps = (this.#steps ??= this.#open());
     const began = clock.monotonic();
@@ -213,6 +214,6 @@ export class StepReader<T> {
   }
 }
 
-function clientGone(): CronosError {
+function clientDisconnected(): CronosError {
   return new CronosError("CLOSED", "Read was aborted: the connection was closed or reset");
 }

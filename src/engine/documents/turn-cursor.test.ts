@@ -4,10 +4,10 @@ import { documentsDatabase, numbered } from "../../../test/support/documents-dat
 import { encoded } from "../../../test/support/documents-fixture.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { isWritingCall } from "../operations/document-operations.ts";
-import { DocumentsInUse } from "./library/documents-in-use.ts";
+import { BucketCallGuard } from "./library/documents-in-use.ts";
 import { LocalDocuments } from "./library/local-documents.ts";
 import { SLICE_MS } from "./step-reader.ts";
-import { TurnCursor } from "./turn-cursor.ts";
+import { YieldingCursor } from "./turn-cursor.ts";
 
 /** Time advances only when the test advances it. */
 class WorkClock extends RealClock {
@@ -21,7 +21,7 @@ class WorkClock extends RealClock {
 test("the cursor yields after each time slice, and no sooner", async () => {
   const clock = new WorkClock();
   const next = () => [encoded({})];
-  const cursor = new TurnCursor({ isExhausted: false, next, close: () => {} }, clock);
+  const cursor = new YieldingCursor({ isExhausted: false, next, close: () => {} }, clock);
   const waits: boolean[] = [];
   for (let batches = 0; batches < 6; batches++) {
     const batch = cursor.next(1, 1);
@@ -37,7 +37,7 @@ test("a loop over the library's cursor yields to the event loop", async () => {
   const { engine, documents, session, insert } = await documentsDatabase(clock);
   await insert(...numbered(2_500, () => ({})));
   await session.settled();
-  const use = new DocumentsInUse();
+  const use = new BucketCallGuard();
   const source = new LocalDocuments({
     documents,
     context: session.context,

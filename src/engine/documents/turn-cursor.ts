@@ -7,7 +7,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { DocumentCursor, MaybePromise } from "./documents-api.ts";
 import { SLICE_MS } from "./step-reader.ts";
 
-export class TurnCursor implements DocumentCursor {
+export class YieldingCursor implements DocumentCursor {
   readonly #cursor: DocumentCursor;
   readonly #clock: Pick<Clock, "monotonic" | "soon">;
   /**

@@ -14,8 +14,8 @@ import { withId } from "../../models/documents/bucket-writer.ts";
 import type { Receipt, Written } from "../../models/documents/receipts.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import { idOf } from "./buckets.ts";
-import { Locked } from "./document-locks.ts";
+import { documentIdOf } from "./buckets.ts";
+import { DocumentLockedError } from "./document-locks.ts";
 import type {
   DeleteRequest,
   DeleteResult,
@@ -27,13 +27,13 @@ import type {
   UpdateRequest,
   UpdateResult,
 } from "./documents-api.ts";
-import type { WriteParts } from "./insert-documents.ts";
+import type { DocumentWriteParts } from "./insert-documents.ts";
 import { modifyDocuments } from "./modify-documents.ts";
-import type { ListedIds, PreparedModification } from "./modify-documents.ts";
-import { queryContext, Selection } from "./selection.ts";
+import type { PreselectedIds, PreparedModification } from "./modify-documents.ts";
+import { queryContext, DocumentSelection } from "./selection.ts";
 import type { QueryParts } from "./selection.ts";
 
-export type UpdateParts = WriteParts & QueryParts;
+export type UpdateParts = DocumentWriteParts & QueryParts;
 
 /**
  * The maximum number of attempts for an upsert that finds no match but then hits a duplicate key.
@@ -45,7 +45,7 @@ export function updateDocuments(
   context: CallContext,
   request: UpdateRequest,
 ): MaybePromise<UpdateResult> {
-  checkMulti(request);
+  rejectMultiReplacement(request);
   const receipt = parts.receipts.find(context, "update", request.once);
   if (receipt !== undefined) return repeatedUpdate(receipt);
   const modify = new Modify(parts, context, request);
@@ -54,12 +54,12 @@ export function updateDocuments(
     if (changed === undefined) return nothing;
     writer.replace(document, changed.document, changed.description);
     return () => {
-      changedIds.push(idOf(document));
+      changedIds.push(documentIdOf(document));
       modify.written = { kind: "update", of: document };
     };
   });
   const result = (count: number): UpdateResult => {
-    const upsertedId = modify.upserted && idOf(modify.upserted);
+    const upsertedId = modify.upserted && documentIdOf(modify.upserted);
     const modified = changedIds.length;
     return { matched: count, modified, upsertedId, changedIds, ...modify.listedResult };
   };
@@ -75,7 +75,10 @@ function repeatedUpdate({ kind, id }: Receipt): UpdateResult {
 }
 
 /** Rejects a replacement of multiple documents, which would make them all equal. */
-export function checkMulti({ update, isMulti }: Pick<UpdateRequest, "update" | "isMulti">): void {
+export function rejectMultiReplacement({
+  update,
+  isMulti,
+}: Pick<UpdateRequest, "update" | "isMulti">): void {
   if (!isMulti || !isReplacement(update)) return;
   const text = "multi update is not supported for replacement-style update";
   throw mqlError("FailedToParse", text);
@@ -93,7 +96,7 @@ export function deleteDocuments(
   const deleted = modify.run((writer, document) => {
     writer.delete(document);
     return () => {
-      deletedIds.push(idOf(document));
+      deletedIds.push(documentIdOf(document));
       modify.written = { kind: "delete", of: document };
     };
   });
@@ -130,7 +133,7 @@ export function findAndModify(
   });
   const result = (count: number): FindAndModifyResult => {
     const { upserted, answer } = modify;
-    return { document: answer, matched: count, upsertedId: upserted && idOf(upserted) };
+    return { document: answer, matched: count, upsertedId: upserted && documentIdOf(upserted) };
   };
   return typeof matched === "number" ? result(matched) : matched.then(result);
 }
@@ -162,7 +165,7 @@ class Modify {
   readonly #parts: UpdateParts;
   readonly #context: CallContext;
   readonly #request: ModifyRequest;
-  readonly #listed: ListedIds | undefined;
+  readonly #listed: PreselectedIds | undefined;
   #prepared: { readonly bucket: Bucket | undefined; readonly compiled: Compiled } | undefined;
 
   constructor(parts: UpdateParts, context: CallContext, request: ModifyRequest) {
@@ -230,7 +233,7 @@ class Modify {
       return 0;
     } catch (error) {
       forget();
-      if (!(error instanceof Locked)) throw error;
+      if (!(error instanceof DocumentLockedError)) throw error;
       const { locks } = this.#parts.buckets;
       const released = locks.released(error, locks.deadlineOf(this.#request.maxTimeMs));
       return released.then(() => this.run(change));
@@ -275,7 +278,7 @@ class Modify {
     const newId = (): BsonValue => (generated = this.#parts.buckets.idsOf(bucket)());
     const compute = (): Buffer => withId((update as Update).insert(newId), newId);
     const document = this.#parts.slowValues?.of("upsert", compute) ?? compute();
-    const isGenerated = generated !== undefined && areEqual(idOf(document), generated);
+    const isGenerated = generated !== undefined && areEqual(documentIdOf(document), generated);
     return { document, isGenerated };
   }
 
@@ -308,7 +311,7 @@ interface Compiled {
   /** An upsert keeps its document while it waits, because it may have a random _id. */
   inserted?: NewDocument;
   readonly environment: QueryContext;
-  readonly selection: Selection;
+  readonly selection: DocumentSelection;
   readonly update: Update | undefined;
 }
 
@@ -316,8 +319,9 @@ function compile(parts: UpdateParts, bucket: Bucket | undefined, request: Modify
   const environment = queryContext(parts, bucket, request);
   const { isMulti, ids, isListed, update } = request;
   const limit = isMulti ? undefined : 1;
-  const filter = ids === undefined || isListed ? request.filter : withIds(request.filter, ids);
-  const selection = new Selection(bucket, { ...request, filter, limit }, environment);
+  const filter =
+    ids === undefined || isListed ? request.filter : restrictFilterToIds(request.filter, ids);
+  const selection = new DocumentSelection(bucket, { ...request, filter, limit }, environment);
   const { arrayFilters } = request;
   return {
     environment,
@@ -327,7 +331,7 @@ function compile(parts: UpdateParts, bucket: Bucket | undefined, request: Modify
   };
 }
 
-export function withIds(filter: BsonDocument, ids: readonly BsonValue[]): BsonDocument {
+export function restrictFilterToIds(filter: BsonDocument, ids: readonly BsonValue[]): BsonDocument {
   const among: BsonDocument = new Map([["_id", new Map([["$in", [...ids]]])]]);
   return filter.size === 0 ? among : new Map([["$and", [among, filter]]]);
 }

@@ -34,21 +34,21 @@ interface Entry {
   usedAt: number;
 }
 
-export interface VectorImagesParts {
+export interface VectorIndexCacheParts {
   readonly shard: Shard;
   readonly clock: Clock;
 }
 
-export class VectorImages {
+export class VectorIndexCache {
   /** The index of the newest log record whose changes the cache may contain. */
   changedAt = 0;
-  readonly #parts: VectorImagesParts;
+  readonly #parts: VectorIndexCacheParts;
   readonly #entries = new Map<number, Entry>();
   readonly #loads = new Set<Promise<void>>();
   #timer: Timer | undefined;
   #isOn = false;
 
-  constructor(parts: VectorImagesParts) {
+  constructor(parts: VectorIndexCacheParts) {
     this.#parts = parts;
   }
 

@@ -6,17 +6,17 @@
 import type { Validator } from "../../models/documents/validator.ts";
 import { attempt, ATTEMPT_WORK, resumed, unfinished, withPauses } from "../../mql/pauses.ts";
 import type { ChangedDocument, Update } from "../../mql/update/update.ts";
-import type { Selection } from "./selection.ts";
-import { CONTENDED_WORK, inTurns } from "./slow-values.ts";
+import type { DocumentSelection } from "./selection.ts";
+import { CONTENDED_DOCUMENT_WORK_MAX, runInTimeSlices } from "./slow-values.ts";
 import type { PausingParts } from "./slow-values.ts";
 
 /** The number of concurrent changes after which a document counts as contended. */
 const UNCONTENDED_TRIES = 3;
 /** The work units that the expressions of one operation may use. */
-export const PART_WORK = 4 * ATTEMPT_WORK;
+export const OPERATION_WORK_MAX = 4 * ATTEMPT_WORK;
 
 /** A document that matches the write's filter. */
-export interface Match {
+export interface MatchedDocument {
   readonly document: Buffer;
   /**
    * The result of the update, if it was already computed. `changed` is undefined if the update has
@@ -25,8 +25,8 @@ export interface Match {
   readonly applied?: { readonly changed: ChangedDocument | undefined };
 }
 
-export interface Rules {
-  readonly selection: Selection;
+export interface ModificationRules {
+  readonly selection: DocumentSelection;
   /** The update to apply. If omitted, the documents are deleted. */
   readonly update?: Update | undefined;
   readonly validator?: Validator | undefined;
@@ -36,19 +36,22 @@ export interface Rules {
  * Computes and validates the update of a matching document. An update without expressions or a
  * validator is always fast, so it is deferred until the write.
  */
-export function matchOf({ update, validator }: Rules, document: Buffer): Match {
+export function precomputeUpdate(
+  { update, validator }: ModificationRules,
+  document: Buffer,
+): MatchedDocument {
   if (update === undefined || (!update.hasExpressions && !validator)) return { document };
   const changed = update.apply(document);
   if (changed !== undefined) validator?.prepare(changed.document, document);
   return { document, applied: { changed } };
 }
 
-type Judge<T> = (document: Buffer) => T;
+type Evaluate<T> = (document: Buffer) => T;
 
-export class Verdicts<T> {
+export class PausableEvaluator<T> {
   readonly #parts: PausingParts;
   readonly #deadline: number;
-  #slow: { readonly document: Buffer; readonly judge: Judge<T> } | undefined;
+  #slow: { readonly document: Buffer; readonly judge: Evaluate<T> } | undefined;
   #known: { readonly document: Buffer; readonly verdict: T } | undefined;
   #tries = 0;
 
@@ -66,13 +69,13 @@ export class Verdicts<T> {
    * Evaluates a document. If the result is `unfinished`, the caller must await finish() and call
    * again.
    */
-  of(document: Buffer, judge: Judge<T>): T | typeof unfinished {
+  of(document: Buffer, judge: Evaluate<T>): T | typeof unfinished {
     const known = this.#known;
     if (known?.document.equals(document) === true) {
       this.#tries = 0;
       return known.verdict;
     }
-    const workMax = this.#tries < UNCONTENDED_TRIES ? ATTEMPT_WORK : CONTENDED_WORK;
+    const workMax = this.#tries < UNCONTENDED_TRIES ? ATTEMPT_WORK : CONTENDED_DOCUMENT_WORK_MAX;
     const verdict = withPauses(this.#parts.memory, () => attempt(judge, document, workMax));
     if (verdict === unfinished) this.#slow = { document, judge };
     else this.#tries = 0;
@@ -86,7 +89,7 @@ export class Verdicts<T> {
     this.#slow = undefined;
     this.#tries++;
     const limits = { check, deadline: this.#deadline };
-    const verdict = await inTurns(resumed(judge, document), this.#parts, limits);
+    const verdict = await runInTimeSlices(resumed(judge, document), this.#parts, limits);
     this.#known = { document, verdict };
   }
 }

@@ -13,7 +13,9 @@ export interface ViewDefinition {
 }
 
 /** Returns the bucket's view definition, or undefined if the bucket is not a view. */
-export function viewOf({ others }: Pick<BucketOptions, "others">): ViewDefinition | undefined {
+export function viewDefinitionOf({
+  others,
+}: Pick<BucketOptions, "others">): ViewDefinition | undefined {
   if (others === undefined) return undefined;
   const viewOn = others.get("viewOn");
   const pipeline = others.get("pipeline");
@@ -21,7 +23,7 @@ export function viewOf({ others }: Pick<BucketOptions, "others">): ViewDefinitio
 }
 
 /** Returns the error for an operation that views do not support. */
-export function isView(fullName: string): Error {
+export function notSupportedOnViewError(fullName: string): Error {
   const text = `Namespace ${fullName} is a view, not a collection`;
   return mqlError("CommandNotSupportedOnView", text);
 }

@@ -18,8 +18,8 @@ import type {
   FindRequest,
   MaybePromise,
 } from "./documents-api.ts";
-import { afterwards } from "./soon.ts";
-import { viewOf } from "./view-definition.ts";
+import { andThen } from "./soon.ts";
+import { viewDefinitionOf } from "./view-definition.ts";
 import type { ViewDefinition } from "./view-definition.ts";
 
 /** The maximum nesting depth of views, as in MongoDB. */
@@ -31,7 +31,7 @@ const BATCH_BYTES = 1024 * 1024;
 const simple: BsonDocument = new Map([["locale", "simple"]]);
 
 /** The result of resolving a bucket name through any views. */
-export interface Source {
+export interface ResolvedBucket {
   /** The bucket that stores the documents, or undefined if it does not exist. */
   readonly bucket: Bucket | undefined;
   /**
@@ -43,33 +43,33 @@ export interface Source {
   readonly collation: BsonDocument | undefined;
 }
 
-export function sourceOf(
+export function resolveViews(
   buckets: Buckets,
   view: ReadView,
   { namespace, name }: { readonly namespace: SessionNamespace; readonly name: string },
-): Source {
+): ResolvedBucket {
   const first = buckets.findAny(view, namespace, name);
   let bucket = first;
   let pipeline: BsonArray | undefined;
   for (let depth = 0; bucket !== undefined; depth++) {
-    const definition = viewOf(bucket.settings);
+    const definition = viewDefinitionOf(bucket.settings);
     if (definition === undefined) break;
-    if (depth === VIEW_DEPTH_MAX) throw tooDeep();
+    if (depth === VIEW_DEPTH_MAX) throw viewDepthError();
     pipeline = [...definition.pipeline, ...(pipeline ?? [])];
     bucket = buckets.findAny(view, namespace, definition.viewOn);
   }
   return { bucket, pipeline, collation: first?.settings.collation };
 }
 
-export function tooDeep(): Error {
+export function viewDepthError(): Error {
   const text = `View depth too deep: there are more than ${VIEW_DEPTH_MAX} views on each other`;
   return mqlError("ViewDepthLimitExceeded", text);
 }
 
 /** Rewrites a request on a view into a request on the underlying bucket. */
-export function withoutView(
+export function expandView(
   request: AggregateRequest,
-  { pipeline, collation }: Source,
+  { pipeline, collation }: ResolvedBucket,
 ): AggregateRequest {
   if (pipeline === undefined) return request;
   const asked = request.collation;
@@ -81,12 +81,12 @@ export function withoutView(
 }
 
 /** Whether a request was refused because its bucket is a view. */
-export function isRefusedView(error: unknown): boolean {
+export function isNotSupportedOnView(error: unknown): boolean {
   return mongoCodeOf(error) === mongoCodes.CommandNotSupportedOnView;
 }
 
 /** Converts a find request to an aggregation, and appends the stages in `last`. */
-export function aggregationOf(request: FindRequest, last: BsonArray = []): AggregateRequest {
+export function findAsAggregation(request: FindRequest, last: BsonArray = []): AggregateRequest {
   const { filter, sort, projection, skip, limit, hint, ...rest } = request;
   const isNatural = sort?.has("$natural") === true;
   const stages: readonly (readonly [string, BsonValue | undefined])[] = [
@@ -104,14 +104,14 @@ export function aggregationOf(request: FindRequest, last: BsonArray = []): Aggre
 }
 
 /** Returns an aggregation that counts the results of a find request. */
-export function countRequest({ projection: _, ...request }: FindRequest): AggregateRequest {
-  return aggregationOf(request, [new Map([["$count", "n"]])]);
+export function countAsAggregation({ projection: _, ...request }: FindRequest): AggregateRequest {
+  return findAsAggregation(request, [new Map([["$count", "n"]])]);
 }
 
-export function countIn(cursor: DocumentCursor): MaybePromise<number> {
+export function readCountResult(cursor: DocumentCursor): MaybePromise<number> {
   let count = 0;
   const add = (document: Buffer): void => void (count = Number(readDocument(document).get("n")));
-  return afterwards(eachOf(cursor, add), () => count);
+  return andThen(eachOf(cursor, add), () => count);
 }
 
 /** Passes every document of a cursor to `take`, and closes the cursor. */

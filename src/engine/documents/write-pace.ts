@@ -9,7 +9,7 @@ import type { Shard } from "../../shard/shard.ts";
 /** The number of time slices between two waits for the disk. */
 const SLICES = 2;
 
-export class WritePace {
+export class WriteThrottle {
   readonly #shard: Pick<Shard, "room" | "tipDurable" | "longWrites">;
   readonly #clock: Pick<Clock, "soon">;
   #slices = 0;

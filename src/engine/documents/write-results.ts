@@ -28,25 +28,25 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
 import type { CallContext } from "../sessions/call-context.ts";
-import { committedInSteps } from "./committed-in-steps.ts";
-import type { DocumentCursor, NewIds } from "./documents-api.ts";
-import { Selection } from "./selection.ts";
-import { withTurns } from "./slow-values.ts";
+import { finishSteppedWrite } from "./committed-in-steps.ts";
+import type { DocumentCursor, IdUniquenessCheck } from "./documents-api.ts";
+import { DocumentSelection } from "./selection.ts";
+import { runSyncOrInTimeSlices } from "./slow-values.ts";
 import type { StepReader } from "./step-reader.ts";
 import type { UpdateParts } from "./update-documents.ts";
-import { PART_WORK, Verdicts } from "./verdicts.ts";
+import { OPERATION_WORK_MAX, PausableEvaluator } from "./verdicts.ts";
 
 /** The limits on the number and size of the documents that one operation writes. */
 const PART_DOCUMENTS = 200;
 const PART_BYTES = 1024 * 1024;
 const DROP_RETRY_MS = 500;
 
-export interface Results {
+export interface PipelineOutput {
   readonly reader: StepReader<Buffer>;
   readonly end: PipelineEnd;
   readonly environment: QueryContext;
   readonly skipsValidator: boolean | undefined;
-  readonly newIds?: NewIds | undefined;
+  readonly newIds?: IdUniquenessCheck | undefined;
   /** The deadline on the monotonic clock, if any. */
   readonly deadline: number | undefined;
 }
@@ -57,10 +57,10 @@ const noDocuments: DocumentCursor = { isExhausted: true, next: () => [], close: 
  * Writes the results of a pipeline to its target. In a transaction it throws synchronously, because
  * a synchronous transaction cannot await a rejection.
  */
-export function writeResults(
+export function writePipelineOutput(
   parts: UpdateParts,
   context: CallContext,
-  { reader, end, environment, skipsValidator, deadline, newIds }: Results,
+  { reader, end, environment, skipsValidator, deadline, newIds }: PipelineOutput,
 ): Promise<DocumentCursor> {
   if (!context.isAutocommit) {
     reader.close();
@@ -76,7 +76,7 @@ export function writeResults(
       end.stage === "$out" ? new OutWriter(target, end) : new MergeWriter(target, end);
     try {
       const steps = writeAll(parts, reader, writer);
-      await committedInSteps(context, steps, () => writer.hasCommitted === true);
+      await finishSteppedWrite(context, steps, () => writer.hasCommitted === true);
     } catch (error) {
       writer.abort();
       throw error;
@@ -122,7 +122,7 @@ async function writeAll(
   writer.end();
 }
 
-interface Target extends Omit<Results, "reader" | "end"> {
+interface Target extends Omit<PipelineOutput, "reader" | "end"> {
   readonly parts: UpdateParts;
   readonly context: CallContext;
   readonly namespace: SessionNamespace;
@@ -133,7 +133,7 @@ const temporary: BsonDocument = new Map([["temp", true]]);
 const temporaryName = "tmp.out.";
 
 /** Drops the temporary buckets that $out left behind when the database stopped. */
-export function dropUnfinished({ shard, buckets, warn }: LeftoverParts): void {
+export function dropUnfinishedOutBuckets({ shard, buckets, warn }: LeftoverParts): void {
   const isLeft = ({ name, settings }: Bucket): boolean => {
     return name.startsWith(temporaryName) && settings.others?.get("temp") === true;
   };
@@ -189,7 +189,7 @@ class OutWriter implements ResultWriter {
     const { parts, context, namespace, skipsValidator } = this.#target;
     const { buckets } = parts;
     const documents = given.map((document) => withId(document, buckets.newId));
-    await withTurns(this.#validating(documents), parts, this.#target);
+    await runSyncOrInTimeSlices(this.#validating(documents), parts, this.#target);
     context.write((tx) => {
       const bucket = this.#find(tx);
       buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
@@ -226,8 +226,8 @@ class OutWriter implements ResultWriter {
     const { parts, namespace } = this.#target;
     const drop = (tx: Transaction): void => parts.buckets.drop(tx, namespace, this.#find(tx));
     parts.shard.execute(drop).catch((error: unknown) => {
-      // Retry if the shard is temporarily refusing writes. After a restart, dropUnfinished() drops
-      // the bucket.
+      // Retry if the shard is temporarily refusing writes. After a restart,
+      // dropUnfinishedOutBuckets() drops the bucket.
       if (toCronosError(error).kind !== "retry") return;
       parts.clock.after(DROP_RETRY_MS, () => this.#dropFilled());
     });
@@ -277,7 +277,7 @@ class MergeWriter implements ResultWriter {
     const newId = parts.buckets.idsOf(parts.buckets.findIn(parts.shard.tip, namespace, this.#name));
     const left = documents.map((given): Source => {
       const document = withId(given, newId);
-      return { given, document, verdicts: new Verdicts(parts, deadline) };
+      return { given, document, verdicts: new PausableEvaluator(parts, deadline) };
     });
     const { locks } = parts.buckets;
     const mergeSome = (): number => locks.write(context, (tx) => this.#mergeSome(tx, left));
@@ -307,7 +307,7 @@ class MergeWriter implements ResultWriter {
   #mergeSome(tx: Transaction, sources: readonly Source[]): number {
     const { parts, namespace, skipsValidator } = this.#target;
     const bucket = parts.buckets.findOrCreate(tx, namespace, this.#name);
-    const workMax = workMeter.done + PART_WORK;
+    const workMax = workMeter.done + OPERATION_WORK_MAX;
     return parts.buckets.write(tx, { namespace, bucket, skipsValidator }, (writer) => {
       let count = 0;
       for (const source of sources) {
@@ -323,7 +323,7 @@ class MergeWriter implements ResultWriter {
   #merge(tx: Transaction, source: Source, { bucket, writer }: Destination): boolean {
     const { environment, skipsValidator } = this.#target;
     const filter = this.#filterFor(source.document);
-    const selection = new Selection(bucket, { filter, limit: 1 }, environment);
+    const selection = new DocumentSelection(bucket, { filter, limit: 1 }, environment);
     let old: Buffer | undefined;
     for (const each of selection.documents(tx)) if (each !== undefined) old = each;
     // whenMatched: "fail" is implemented as an insert, which fails with a duplicate key.
@@ -365,7 +365,7 @@ class MergeWriter implements ResultWriter {
     throw mqlError(13113, `${text} for at least one document in the source collection`);
   }
 
-  #matched(old: Buffer, { given, document }: Source, selection: Selection): Merged {
+  #matched(old: Buffer, { given, document }: Source, selection: DocumentSelection): Merged {
     const action = this.#argument.get("whenMatched") ?? "merge";
     if (action === "keepExisting") return undefined;
     if (action === "fail") return { document };
@@ -421,5 +421,5 @@ interface Source {
   /** The document as the pipeline produced it, possibly without an _id. */
   readonly given: Buffer;
   readonly document: Buffer;
-  readonly verdicts: Verdicts<Merged>;
+  readonly verdicts: PausableEvaluator<Merged>;
 }

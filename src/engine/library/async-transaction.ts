@@ -10,8 +10,8 @@ import { withArgumentChecks } from "../operations/check-calls.ts";
 import { checkedRemoteBucket } from "../operations/document-operations.ts";
 import { remoteEventScopeSignatures } from "../operations/event-operations.ts";
 import { checkedSeriesWrites } from "../operations/series-operations.ts";
-import type { WriteLines } from "../series/results/write-service.ts";
-import { requestOf } from "../series/statements/series-api.ts";
+import type { LineWriteRequest } from "../series/results/write-service.ts";
+import { lineWriteRequestOf } from "../series/statements/series-api.ts";
 import type { CoreTransaction, RemoteTransactionEvents } from "./async-transaction-api.ts";
 import type { AwaitedCalls } from "./awaited-calls.ts";
 import type { ConnectionProvider, TransactOptions } from "./run-transaction.ts";
@@ -40,7 +40,7 @@ export interface TransactionData extends ItemLimit {
   keys(namespace?: string): KeysApi;
   zmap(namespace?: string): Omit<ZMapApi, "watch">;
   documents(namespace?: string): DocumentSource;
-  writeSeries(request: WriteLines): Promise<void>;
+  writeSeries(request: LineWriteRequest): Promise<void>;
 }
 
 export type AsyncTransact = <T>(
@@ -103,7 +103,7 @@ export function checkedTransaction(data: TransactionData, calls: AwaitedCalls): 
       checkShape(text, database, "tx.series() database");
       const checked = checkedSeriesWrites({
         write: async (input, options) => {
-          const request = requestOf(database, input, options);
+          const request = lineWriteRequestOf(database, input, options);
           // The lines are copied because the caller may reuse its buffer before the commit.
           await data.writeSeries({ ...request, lines: Buffer.from(request.lines) });
         },

@@ -16,7 +16,7 @@ import type { Documents } from "../documents/documents.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
 import type { AnyEventInput } from "../events/events-api.ts";
 import type { DocumentSource } from "../documents/library/document-source.ts";
-import { DocumentsInUse } from "../documents/library/documents-in-use.ts";
+import { BucketCallGuard } from "../documents/library/documents-in-use.ts";
 import { LocalDocuments } from "../documents/library/local-documents.ts";
 import { isWritingCall } from "../operations/document-operations.ts";
 import type { RemoteTransactionEvents } from "./async-transaction-api.ts";
@@ -24,7 +24,7 @@ import { deferredEvents } from "./deferred-events.ts";
 import { applyEventChange } from "./event-change.ts";
 import type { EventChange } from "./event-change.ts";
 import { writeSeriesAtCommit } from "./deferred-series.ts";
-import type { SeriesWriteService, WriteLines } from "../series/results/write-service.ts";
+import type { SeriesWriteService, LineWriteRequest } from "../series/results/write-service.ts";
 import { namespaceKeys } from "./namespace-keys.ts";
 import type { NamespaceKeysOptions } from "./namespace-keys.ts";
 import type { KeysApi } from "../keys/keys-api.ts";
@@ -138,7 +138,7 @@ export class LibrarySession {
   documentsIn(name: string): DocumentSource {
     const { context } = this.#sessionIn(name);
     const { documents } = this.#parts;
-    const use = new DocumentsInUse();
+    const use = new BucketCallGuard();
     return new LocalDocuments({ documents, context, use, writes: isWritingCall });
   }
 
@@ -159,7 +159,7 @@ export class LibrarySession {
   }
 
   /** Writes points at commit. Throws NOT_FOUND for an unknown database or policy. */
-  writeSeries(request: WriteLines): void {
+  writeSeries(request: LineWriteRequest): void {
     const { session, spread, series } = this.#parts;
     this.#checkBegun();
     spread?.useOwn();

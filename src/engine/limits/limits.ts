@@ -9,7 +9,7 @@
 import { CronosError } from "../../base/errors.ts";
 import { namespaceExistsIn } from "../../models/namespaces/namespaces.ts";
 import { toBinaryString } from "../auth/binary.ts";
-import type { ShownKey } from "../series/access/series-keys.ts";
+import type { VerifiedApiKey } from "../series/access/series-keys.ts";
 import type { Account, Users } from "../auth/users.ts";
 import { checkLimitValues, subjectKindNames, limitsOfKind, subjectKinds } from "./limit-names.ts";
 import type { LimitName, LimitValues, SubjectKind, SubjectName } from "./limit-names.ts";
@@ -27,7 +27,7 @@ export interface LimitsParts extends QuotasParts {
 /** The sender of a request: a user, or the holder of an API key. */
 export interface RequestSender {
   readonly account?: Account | undefined;
-  readonly key?: ShownKey | undefined;
+  readonly key?: VerifiedApiKey | undefined;
 }
 
 /**
@@ -234,7 +234,7 @@ export class Limits {
   }
 
   /** Returns the subject name of an API key, in the form "database/key". */
-  nameOfKey({ databaseId, name }: ShownKey): string {
+  nameOfKey({ databaseId, name }: VerifiedApiKey): string {
     return `${this.#parts.series.catalog.databaseById(databaseId)?.name ?? ""}/${name}`;
   }
 

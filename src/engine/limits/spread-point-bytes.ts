@@ -2,19 +2,19 @@
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { SpreadPoints } from "../series/points/spread-points.ts";
+import type { ShardedPointStore } from "../series/points/spread-points.ts";
 
 const INTERVAL_MS = 1_000;
 
 export class RemotePointStorageMeter {
-  readonly #points: SpreadPoints;
+  readonly #points: ShardedPointStore;
   readonly #clock: Pick<Clock, "monotonic">;
   /** Each remote shard's bytes, keyed by retention policy id. */
   #bytes: readonly ReadonlyMap<number, number>[] = [];
   /** The time of the next poll, or Infinity while a poll is in flight. */
   #dueAt = -Infinity;
 
-  constructor(points: SpreadPoints, clock: Pick<Clock, "monotonic">) {
+  constructor(points: ShardedPointStore, clock: Pick<Clock, "monotonic">) {
     this.#points = points;
     this.#clock = clock;
   }

@@ -4,7 +4,7 @@
  */
 import { deniedKind } from "../auth/access-request.ts";
 import type { AccessRequest } from "../auth/access-request.ts";
-import type { BoundPlaces } from "../documents/bindings/document-bindings.ts";
+import type { BindingResources } from "../documents/bindings/document-bindings.ts";
 import { documentOperations } from "./document-operations.ts";
 import { consumerAccessRequests } from "./guarded-events.ts";
 import type { Account, Users } from "../auth/users.ts";
@@ -14,7 +14,7 @@ export function bindingAccessRequests({
   topic,
   target,
   isUpdate,
-}: BoundPlaces): readonly AccessRequest[] {
+}: BindingResources): readonly AccessRequest[] {
   const write = documentOperations[isUpdate ? "updateOne" : "insert"];
   return [...consumerAccessRequests(topic.name, topic.namespace), ...write.needs([], target)];
 }

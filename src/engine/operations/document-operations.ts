@@ -36,7 +36,11 @@ import type {
   VectorSearchOptions,
   WatchOptions,
 } from "../documents/library/bucket-api.ts";
-import type { BucketCall, CallName, ReadingCall } from "../documents/library/document-source.ts";
+import type {
+  BucketCall,
+  BucketCallName,
+  BucketCursorCall,
+} from "../documents/library/document-source.ts";
 import type { AnyDocument } from "../documents/library/document-types.ts";
 import { returnsSynchronously, withArgumentChecks, takesArguments } from "./check-calls.ts";
 import type { CallSignature } from "./check-calls.ts";
@@ -364,7 +368,7 @@ export const checkedRemoteBucket = withArgumentChecks<Omit<BucketApi, "watch">>(
 /** A bucket name must not be empty, because aggregations use "" to mean no bucket. */
 export const bucketName = nonEmptyText;
 
-type EncodedCall = Omit<BucketCall<CallName | ReadingCall["operation"]>, "bucket">;
+type EncodedCall = Omit<BucketCall<BucketCallName | BucketCursorCall["operation"]>, "bucket">;
 
 /** Decodes those BSON arguments of a call that its permission check needs. */
 export function argumentsOfCall({ operation, args }: EncodedCall): OperationArguments {

@@ -5,9 +5,9 @@
 import { CronosError } from "../../base/errors.ts";
 import type { SeriesAccess } from "./series-access.ts";
 import { seriesCredentials } from "../series/access/series-credentials.ts";
-import type { SeriesKeys } from "../series/access/series-keys.ts";
+import type { SeriesApiKeys } from "../series/access/series-keys.ts";
 
-export type ApiKeyOperations = Pick<SeriesKeys, "create" | "list" | "drop">;
+export type ApiKeyOperations = Pick<SeriesApiKeys, "create" | "list" | "drop">;
 
 /**
  * Wraps `keys` so that each call throws UNAUTHENTICATED or PERMISSION_DENIED for a

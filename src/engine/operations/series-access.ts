@@ -17,12 +17,12 @@ import { printStatement } from "../../influxql/print-statement.ts";
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
 import { measurementsOfLines } from "../../models/series/lines/line-measurements.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { QueryAsker } from "../series/results/query-asker.ts";
+import type { QueryCaller } from "../series/results/query-asker.ts";
 import type { SeriesCredentials } from "../series/access/series-credentials.ts";
-import type { SeriesKeys } from "../series/access/series-keys.ts";
+import type { SeriesApiKeys } from "../series/access/series-keys.ts";
 import type { SeriesPrincipal } from "../series/access/series-principal.ts";
 import { keyPrincipal, userPrincipal } from "../series/access/series-principal.ts";
-import { measurementsRead, requirementsOf } from "../series/access/series-privileges.ts";
+import { measurementsRead, requiredPrivileges } from "../series/access/series-privileges.ts";
 import { mayConsume } from "./work-rights.ts";
 import type { Account, Users } from "../auth/users.ts";
 
@@ -31,7 +31,7 @@ export type SeriesCaller = SeriesPrincipal | "nobody";
 
 export interface SeriesAccessOptions {
   readonly users: Users;
-  readonly keys: Pick<SeriesKeys, "find" | "onDropped">;
+  readonly keys: Pick<SeriesApiKeys, "find" | "onDropped">;
   readonly catalog: { database(name: string): SeriesDatabase | undefined };
   readonly clock: Pick<Clock, "now">;
 }
@@ -233,7 +233,7 @@ export class SeriesAccess {
   }
 
   /** Returns the caller's identity and permissions in the form that the query service needs. */
-  askerOf(caller: SeriesCaller, client?: string): QueryAsker {
+  askerOf(caller: SeriesCaller, client?: string): QueryCaller {
     const account = caller === "nobody" ? undefined : caller.account;
     return {
       id: caller === "nobody" ? caller : caller.id,
@@ -256,7 +256,7 @@ export class SeriesAccess {
   /** Describes the privilege that the caller lacks for the statement, if any. */
   #missing(caller: SeriesPrincipal, statement: Statement, given: string): string | undefined {
     if (caller.isAdmin) return this.#missingTopic(caller, statement);
-    for (const requirement of requirementsOf(statement)) {
+    for (const requirement of requiredPrivileges(statement)) {
       if (requirement === "admin") return "admin privilege";
       const name = requirement.database === "" ? given : requirement.database;
       const database = this.#options.catalog.database(name);

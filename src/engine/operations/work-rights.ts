@@ -5,12 +5,15 @@
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import { fromBinaryString } from "../auth/binary.ts";
-import type { WorkNeeds, WorkPermissions } from "../series/results/work-users.ts";
+import type {
+  SeriesTaskRequirements,
+  SeriesTaskPermissions,
+} from "../series/results/work-users.ts";
 import { consumerAccessRequests } from "./guarded-events.ts";
 import { userPrincipal } from "../series/access/series-principal.ts";
 import type { Account, Users } from "../auth/users.ts";
 
-export class SeriesWorkPermissions implements WorkPermissions {
+export class SeriesWorkPermissions implements SeriesTaskPermissions {
   readonly #users: Users;
   readonly #catalog: { database(name: string): SeriesDatabase | undefined };
 
@@ -19,7 +22,7 @@ export class SeriesWorkPermissions implements WorkPermissions {
     this.#catalog = catalog;
   }
 
-  refusal(user: string, { privileges, topic }: WorkNeeds): string | undefined {
+  refusal(user: string, { privileges, topic }: SeriesTaskRequirements): string | undefined {
     const account = this.#users.find(user);
     const shown = fromBinaryString(user);
     if (account === undefined) return `there is no user ${shown}`;

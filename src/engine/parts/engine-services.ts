@@ -13,7 +13,7 @@ import { transactionScope } from "../library/transaction-scope.ts";
 import { bindingAccessRequests, backgroundWorkDenial } from "../operations/binding-rights.ts";
 import { isWritingCall } from "../operations/document-operations.ts";
 import { SeriesAccess } from "../operations/series-access.ts";
-import { SeriesKeys } from "../series/access/series-keys.ts";
+import { SeriesApiKeys } from "../series/access/series-keys.ts";
 import { SeriesUsers } from "../series/access/series-users.ts";
 import { Users } from "../auth/users.ts";
 import { SeriesWorkPermissions } from "../operations/work-rights.ts";
@@ -32,9 +32,9 @@ import { Scripts } from "../scripts/scripts.ts";
 import { Session } from "../sessions/session.ts";
 import { QueryMemory } from "../series/results/query-memory.ts";
 import type { QueryService } from "../series/statements/query-service.ts";
-import { RetentionKeeper } from "../series/statements/retention-keeper.ts";
+import { RetentionEnforcer } from "../series/statements/retention-keeper.ts";
 import type { SeriesApi } from "../series/statements/series-api.ts";
-import { SeriesWork } from "../series/standing/series-work.ts";
+import { SeriesTasks } from "../series/standing/series-work.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
 import { SeriesWriteService } from "../series/results/write-service.ts";
 import { queryLimits, seriesCardinalityLimits, topicDefaults } from "../common/settings.ts";
@@ -69,17 +69,17 @@ export class EngineServices {
   readonly seriesModels: SeriesModels;
   readonly seriesWrites: SeriesWriteService;
   readonly seriesUsers: SeriesUsers;
-  readonly seriesKeys: SeriesKeys;
+  readonly seriesKeys: SeriesApiKeys;
   readonly seriesAccess: SeriesAccess;
   readonly queries: QueryService;
-  readonly seriesWork: SeriesWork;
+  readonly seriesWork: SeriesTasks;
   readonly documents: Documents;
   readonly buckets: BucketsLibrary;
   readonly documentBindings: DocumentBindings;
   readonly monitors: MonitorService;
   readonly webhooks: Webhooks;
   readonly limits: Limits;
-  #retention: RetentionKeeper | undefined;
+  #retention: RetentionEnforcer | undefined;
   readonly namespaces: NamespacesService;
   readonly zmapWatches: ZMapWatches;
   readonly events: EventsService;
@@ -148,7 +148,11 @@ export class EngineServices {
     this.seriesWrites = new SeriesWriteService({ shard: running.shard, clock, models, max });
     const { catalog: series } = this.seriesModels;
     this.seriesUsers = new SeriesUsers(this.users, series);
-    this.seriesKeys = new SeriesKeys({ ...parts, shard: this.#shard, models: this.seriesModels });
+    this.seriesKeys = new SeriesApiKeys({
+      ...parts,
+      shard: this.#shard,
+      models: this.seriesModels,
+    });
     const { users, seriesKeys: keys } = this;
     this.seriesAccess = new SeriesAccess({ users, keys, catalog: series, clock });
     this.seriesWork = this.#openSeriesWork(running, this.queryMemory);
@@ -167,7 +171,7 @@ export class EngineServices {
     const { clock, warn } = this.#parts;
     const shard = this.#shard;
     if (!(shard instanceof FollowerShard)) this.#startWork();
-    this.#retention = new RetentionKeeper({ shard, clock, models: this.seriesModels, warn });
+    this.#retention = new RetentionEnforcer({ shard, clock, models: this.seriesModels, warn });
   }
 
   /** Starts the background work, which runs only on the leader. */
@@ -218,9 +222,9 @@ export class EngineServices {
     return new NamespacesService(this.keysShard, purge, () => tracking.allChanged());
   }
 
-  #openSeriesWork({ shard, model }: RunningParts, queryMemory: QueryMemory): SeriesWork {
+  #openSeriesWork({ shard, model }: RunningParts, queryMemory: QueryMemory): SeriesTasks {
     const { seriesModels: models, users } = this;
-    return new SeriesWork({
+    return new SeriesTasks({
       ...this.#parts,
       queryMemory,
       shard,

@@ -1,22 +1,22 @@
 /** Connects the InfluxQL query service to the other services of an open database. */
 import { executeSelect } from "../../influxql/execute-select.ts";
 import type { Shard } from "../../shard/shard.ts";
-import type { SeriesKeys } from "../series/access/series-keys.ts";
+import type { SeriesApiKeys } from "../series/access/series-keys.ts";
 import type { SeriesUsers } from "../series/access/series-users.ts";
 import type { Users } from "../auth/users.ts";
 import type { EngineParts } from "./engine-parts.ts";
 import type { Limits } from "../limits/limits.ts";
 import type { QueryMemory } from "../series/results/query-memory.ts";
 import type { SeriesWriteService } from "../series/results/write-service.ts";
-import { diagnosticsOf, statisticsOf } from "../series/show/server-figures.ts";
-import type { SeriesWork } from "../series/standing/series-work.ts";
+import { serverDiagnostics, seriesStatistics } from "../series/show/server-figures.ts";
+import type { SeriesTasks } from "../series/standing/series-work.ts";
 import type { SeriesModels } from "../series/state/series-models.ts";
-import type { DefiningKind } from "../series/statements/define.ts";
+import type { DdlStatementKind } from "../series/statements/define.ts";
 import { QueryService } from "../series/statements/query-service.ts";
 import { queryLimits } from "../common/settings.ts";
 
 /** The statements that can change retention, so that existing points may have expired. */
-const changesPolicies: ReadonlySet<string> = new Set<DefiningKind>([
+const changesPolicies: ReadonlySet<string> = new Set<DdlStatementKind>([
   "create database",
   "create retention policy",
   "alter retention policy",
@@ -29,8 +29,8 @@ interface Services {
   readonly seriesModels: SeriesModels;
   readonly seriesWrites: SeriesWriteService;
   readonly seriesUsers: SeriesUsers;
-  readonly seriesKeys: SeriesKeys;
-  readonly seriesWork: SeriesWork;
+  readonly seriesKeys: SeriesApiKeys;
+  readonly seriesWork: SeriesTasks;
 }
 
 interface QueryParts extends EngineParts {
@@ -55,8 +55,8 @@ export function openQueries(engine: Services, parts: QueryParts): QueryService {
     access: { users: engine.seriesUsers, keys: engine.seriesKeys, changes: engine.users.changes },
     limits: queryLimits(parts.settings),
     memory,
-    stats: () => statisticsOf(engine.seriesModels, queries.registry),
-    diagnostics: () => diagnosticsOf(clock),
+    stats: () => seriesStatistics(engine.seriesModels, queries.registry),
+    diagnostics: () => serverDiagnostics(clock),
     work: {
       state: (...work) => engine.seriesWork.users.state(...work),
       reports: () => engine.seriesWork.reports(),

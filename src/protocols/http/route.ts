@@ -21,7 +21,7 @@ import type { EncodedEventsApi } from "../../engine/events/encoded-events.ts";
 import type { EventsApi } from "../../engine/events/events-api.ts";
 import type { Database } from "../../engine/library/database-api.ts";
 import type { Limits } from "../../engine/limits/limits.ts";
-import type { QueryAsker } from "../../engine/series/results/query-asker.ts";
+import type { QueryCaller } from "../../engine/series/results/query-asker.ts";
 import type { QueryRegistry } from "../../engine/series/results/query-registry.ts";
 import type { StatsSource } from "../../engine/common/metrics.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -66,7 +66,7 @@ export interface HttpBackend {
    * Returns the identity that determines which running queries are visible, or throws
    * UNAUTHENTICATED. If omitted, all queries are visible.
    */
-  asker?(): QueryAsker;
+  asker?(): QueryCaller;
   readonly encoded: ConsumersApi;
   /** The service for backlogs, searches and bulk tasks, if the server has one. */
   readonly monitors?: Pick<MonitorService, "of"> | undefined;

@@ -6,7 +6,7 @@ import type { Span } from "@opentelemetry/api";
 import { readField } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
-import { afterwards } from "../../engine/documents/soon.ts";
+import { andThen } from "../../engine/documents/soon.ts";
 import { codeNameOf } from "../../mql/mql-error.ts";
 import { startRequest } from "../../ports/trace-context.ts";
 import { endSpan } from "../../ports/tracing.ts";
@@ -53,7 +53,7 @@ export function dispatchInSpan(
   const { span, within } = startRequest(name, { attributes });
   const reply = within(() => dispatch(client, message, commands));
   if (!span.isRecording()) return reply;
-  return afterwards(reply, (made) => {
+  return andThen(reply, (made) => {
     const { document, settled, instead } = made;
     if (made.isCut === true) endSpan(span);
     else if (settled === undefined) end(span, document);

@@ -13,8 +13,8 @@ import { changeStreamScope } from "../../engine/operations/pipeline-needs.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { afterwards } from "../../engine/documents/soon.ts";
-import { takeUnseen } from "../../engine/documents/unseen-changes.ts";
+import { andThen } from "../../engine/documents/soon.ts";
+import { takeUnseenChangeTime } from "../../engine/documents/unseen-changes.ts";
 import { checkAccess, operationsOf, writesAny } from "./access.ts";
 import { admitCall } from "./admit-call.ts";
 import type { MongoClient } from "./client.ts";
@@ -82,7 +82,7 @@ export function dispatch(
       );
     }
     const done = begin(asked, command);
-    const reply = afterwards(done, ({ document, context, isCut }) => {
+    const reply = andThen(done, ({ document, context, isCut }) => {
       return { document, settled: context.settled(), instead: failed, isCut };
     });
     return reply instanceof Promise ? reply.catch(fail) : reply;
@@ -322,14 +322,14 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
     call.client.callContext = context;
     return command.run(call);
   };
-  return afterwards(admitted === undefined ? run() : admitted.then(run), (fields) => {
+  return andThen(admitted === undefined ? run() : admitted.then(run), (fields) => {
     // As in MongoDB, a statement that fails ends its transaction.
     const hasFailed = typeof fields !== "function" && fields.has("writeErrors");
     if (hasFailed) transaction?.abort(transactionNumber(args));
     const hasConcern = isWrite && args.has("writeConcern");
     const unmet = hasConcern ? writeConcernError(args, server.nodeCount) : undefined;
     const answer = unmet === undefined ? fields : withField(fields, ["writeConcernError", unmet]);
-    const unseenSince = takeUnseen(context);
+    const unseenSince = takeUnseenChangeTime(context);
     const at = isWrite ? begunAt : begunAt && Math.min(begunAt, unseenSince);
     return { document: encodeAnswer(answer, server.time.fields(at)), context };
   });

@@ -1,7 +1,7 @@
 /** Parses the view options of the create command. */
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import type { BucketInfo } from "../../engine/documents/documents-api.ts";
-import { viewOf } from "../../engine/documents/view-definition.ts";
+import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
 import { documentOperations } from "../../engine/operations/document-operations.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import { placeOf } from "./access.ts";
@@ -31,5 +31,5 @@ export function createOperations(call: Call): readonly OperationCall[] {
 }
 
 export function isViewInfo({ options }: BucketInfo): boolean {
-  return viewOf(options) !== undefined;
+  return viewDefinitionOf(options) !== undefined;
 }

@@ -6,7 +6,7 @@
 import type { Links } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Engine } from "../../engine/engine.ts";
-import { viewOf } from "../../engine/documents/view-definition.ts";
+import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { followerError } from "../../shard/following-shard.ts";
@@ -59,7 +59,7 @@ export class ReplicaDocuments {
   has(context: CallContext, name: string | undefined): boolean {
     const { documents, parts, shard, links } = this.#host;
     const found = name === undefined ? undefined : documents.findBucket(context, name);
-    const isOne = found !== undefined && viewOf(found.options) === undefined;
+    const isOne = found !== undefined && viewDefinitionOf(found.options) === undefined;
     const all = () => Array.from(parts.buckets.catalog.list(shard.tip), placementOf);
     return (isOne ? [found.layout] : all()).every(({ shards }) => {
       return shards.every((each) => links.to(each) !== undefined);

@@ -20,7 +20,7 @@ import type {
   InsertResult,
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
-import { isOfDocument } from "../../engine/documents/insert-documents.ts";
+import { isDocumentError } from "../../engine/documents/insert-documents.ts";
 import { idKeyOf, idName } from "../../models/documents/bucket-writer.ts";
 import { scopeOf } from "../../models/documents/change-scope.ts";
 import {
@@ -105,7 +105,7 @@ export function shardOfNewDocument(layout: Layout, document: Buffer): number | u
   try {
     return shardOfDocument(layout, document);
   } catch (error) {
-    if (!isOfDocument(error)) throw error;
+    if (!isDocumentError(error)) throw error;
     return undefined;
   }
 }

@@ -19,8 +19,8 @@ import type {
   MaybePromise,
   VectorRequest,
 } from "../../engine/documents/documents-api.ts";
-import { ListedCursor } from "../../engine/documents/few-documents.ts";
-import { distinctIn } from "../../engine/documents/read-documents.ts";
+import { InMemoryCursor } from "../../engine/documents/few-documents.ts";
+import { collectDistinctValues } from "../../engine/documents/read-documents.ts";
 import { collationOf, queryContext } from "../../engine/documents/selection.ts";
 import { StepReader } from "../../engine/documents/step-reader.ts";
 import type { BucketCheck } from "../../models/documents/check-bucket.ts";
@@ -116,7 +116,7 @@ export class DividedReads {
     }
     const { collation } = queryContext(parts, bucket, request);
     const reading = { ...parts, context, maxTimeMs: request.maxTimeMs };
-    return distinctIn(reading, open, { path: "values", collation });
+    return collectDistinctValues(reading, open, { path: "values", collation });
   }
 
   async searchVectors(
@@ -180,7 +180,7 @@ export class DividedReads {
       );
       const found = await cursor.next(2, Number.POSITIVE_INFINITY);
       cursor.close();
-      if (found.length === 1) return new ListedCursor(found);
+      if (found.length === 1) return new InMemoryCursor(found);
     }
     return this.#merged(target, await readPartsConsistently(routes, target, read), merging);
   }

@@ -7,7 +7,7 @@ import { documentOf } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
-import { idOf } from "../../engine/documents/buckets.ts";
+import { documentIdOf } from "../../engine/documents/buckets.ts";
 import { firstDocument } from "../../engine/documents/document-cursor.ts";
 import type {
   DeleteRequest,
@@ -16,7 +16,7 @@ import type {
   UpdateRequest,
   UpdateResult,
 } from "../../engine/documents/documents-api.ts";
-import { withIds } from "../../engine/documents/update-documents.ts";
+import { restrictFilterToIds } from "../../engine/documents/update-documents.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { placementOf, shardOfDocument, shardOfSlot } from "../../models/documents/placement.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
@@ -112,7 +112,7 @@ export class DividedWrites {
       const owner = shardOfDocument(placementOf(target.bucket), found);
       // Restrict the write to this document: if another client takes it, the next match in sort
       // order may be on another shard.
-      const only = isSorted && { ids: [idOf(found)], filter: stillSorted(request, found) };
+      const only = isSorted && { ids: [documentIdOf(found)], filter: stillSorted(request, found) };
       const narrowed = { ...call, request: { ...call.request, ...only } };
       const result = await this.#send(target, owner, withoutUpsert(narrowed));
       if (hasMatched(result)) return result;
@@ -248,7 +248,7 @@ export class DividedWrites {
 }
 
 function effectiveFilter({ filter, ids }: SingleWriteRequest): { readonly filter: BsonDocument } {
-  return { filter: ids === undefined ? filter : withIds(filter, ids) };
+  return { filter: ids === undefined ? filter : restrictFilterToIds(filter, ids) };
 }
 
 /**

@@ -7,10 +7,10 @@
 import { assert, must } from "../../base/assert.ts";
 import type {
   InsertRequest,
-  KeyChange,
+  ShardKeyChange,
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
-import { afterwards } from "../../engine/documents/soon.ts";
+import { andThen } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { rowOf } from "../../models/documents/bucket-writer.ts";
 import type { BucketWriter } from "../../models/documents/bucket-writer.ts";
@@ -29,13 +29,13 @@ interface KeyChangeScope extends Pick<DocumentsHost["parts"], "buckets"> {
 
 export function updateAndLeaveShard<T>(
   place: KeyChangeScope,
-  update: (keyChange: KeyChange) => MaybePromise<T>,
+  update: (keyChange: ShardKeyChange) => MaybePromise<T>,
   locksDocument = false,
 ): MaybePromise<KeyChangeResult<T>> {
   const { buckets, context } = place;
   const transaction = must(context.transaction, "A key must change in a transaction");
-  const keyChange: KeyChange = {};
-  return afterwards(update(keyChange), (result) => {
+  const keyChange: ShardKeyChange = {};
+  return andThen(update(keyChange), (result) => {
     const { document } = keyChange;
     if (document === undefined) return { result };
     write(place, (writer) => writer.delete(document));

@@ -12,9 +12,9 @@ import { documentOf } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { lostResponseError } from "../../cluster/link.ts";
 import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
-import { idOf } from "../../engine/documents/buckets.ts";
+import { documentIdOf } from "../../engine/documents/buckets.ts";
 import type { DocumentCursor, FindRequest } from "../../engine/documents/documents-api.ts";
-import { withIds } from "../../engine/documents/update-documents.ts";
+import { restrictFilterToIds } from "../../engine/documents/update-documents.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
 import type { DocumentResultOf } from "./documents-host.ts";
@@ -58,7 +58,7 @@ export class IdListWrite<Name extends "update" | "delete"> {
     return this.#target.context.interruptions.during(async (checkInterrupt) => {
       this.#checkInterrupt = checkInterrupt;
       const { filter: given, ids, collation, hint, let: variables } = this.#write.call.request;
-      const filter = ids === undefined ? given : withIds(given, ids);
+      const filter = ids === undefined ? given : restrictFilterToIds(given, ids);
       const lists = await this.#list({ filter, collation, hint, let: variables });
       // An invalid update must fail even if nothing matches.
       if (lists.flat().length === 0) must(lists[0]).push([]);
@@ -89,7 +89,10 @@ export class IdListWrite<Name extends "update" | "delete"> {
     });
     for (const ids of (await allApplied(writes)).flat()) {
       if (round === ROUNDS_MAX) throw keptMoving(this.#target.bucket.name);
-      const found = await this.#list({ filter: withIds(new Map(), ids), collation: simple });
+      const found = await this.#list({
+        filter: restrictFilterToIds(new Map(), ids),
+        collation: simple,
+      });
       const wanted = new Set(ids.map(orderedKey));
       const areWanted = found.flat(2).every((id) => wanted.has(orderedKey(id)));
       assert(areWanted, "Only documents that were not written may be listed again");
@@ -119,7 +122,8 @@ export class IdListWrite<Name extends "update" | "delete"> {
 
 async function idListsOf(cursor: DocumentCursor): Promise<IdList[]> {
   const lists: IdList[] = [];
-  while (!cursor.isExhausted) lists.push((await cursor.next(LIST_IDS, LIST_BYTES)).map(idOf));
+  while (!cursor.isExhausted)
+    lists.push((await cursor.next(LIST_IDS, LIST_BYTES)).map(documentIdOf));
   return lists;
 }
 

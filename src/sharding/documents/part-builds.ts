@@ -1,7 +1,7 @@
 /** Builds an index on the other shards of its bucket, and follows their progress. */
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { progressOf } from "../../engine/documents/index-definitions.ts";
+import { indexBuildProgress } from "../../engine/documents/index-definitions.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import { within } from "../../ports/sleep.ts";
@@ -19,7 +19,8 @@ interface Calls {
 
 export class RemoteIndexBuilds {
   /**
-   * The summed build progress of the other shards, by index id. See DocumentRouter.progressOf().
+   * The summed build progress of the other shards, by index id. See
+   * DocumentRouter.indexBuildProgress().
    */
   readonly progress = new Map<number, number>();
   readonly #host: BucketPartsHost;
@@ -34,7 +35,7 @@ export class RemoteIndexBuilds {
         const bucket = parts.buckets.catalog.find(shard.tip, namespaceId, name);
         const index = bucket?.indexes.find(({ id }) => id === indexId);
         if (bucket === undefined || index === undefined) return 0;
-        return index.state === "ready" ? 1 : progressOf(shard.tip, bucket, index);
+        return index.state === "ready" ? 1 : indexBuildProgress(shard.tip, bucket, index);
       },
     });
   }

@@ -4,10 +4,10 @@ import { CronosError } from "../../base/errors.ts";
 import type {
   AggregateRequest,
   DeleteRequest,
-  KeyChange,
+  ShardKeyChange,
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
-import { atOnce } from "../../engine/documents/soon.ts";
+import { expectSync } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { hasScatteredIds } from "../../models/documents/placement.ts";
 import { findReceipt } from "../../models/documents/receipts.ts";
@@ -78,7 +78,7 @@ function runInMode(
   if (mode === undefined) return invokeDocumentCall(calls, context, call);
   const place = { buckets: parts.buckets, context, bucket: request.bucket };
   if (mode === "leave") {
-    const update = (keyChange: KeyChange) => {
+    const update = (keyChange: ShardKeyChange) => {
       return invokeDocumentCall(calls, context, { ...call, request: { ...request, keyChange } });
     };
     return updateAndLeaveShard(place, update, call.locksNewest);
@@ -93,7 +93,7 @@ function runInMode(
   }
   try {
     return context.atomically(() => {
-      atOnce(invokeDocumentCall(calls, context, call));
+      expectSync(invokeDocumentCall(calls, context, call));
       throw undo;
     });
   } catch (error) {

@@ -13,7 +13,7 @@ import type {
   DocumentCursor,
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
-import { noteUnseen } from "../../engine/documents/unseen-changes.ts";
+import { recordUnseenChangeTime } from "../../engine/documents/unseen-changes.ts";
 import { Interruptions } from "../../engine/sessions/interruptions.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -137,7 +137,7 @@ export class BucketPartServer {
     const result = isOwn ? answer : decodeWireReply(answer);
     if (!hasCursor(call)) return result as DocumentResultOf<Name>;
     const { unseenSince } = result as RemoteCursorBatch;
-    if (unseenSince !== undefined) noteUnseen(context, unseenSince);
+    if (unseenSince !== undefined) recordUnseenChangeTime(context, unseenSince);
     const cursor: DocumentCursor = new RemoteCursor(result as RemoteCursorBatch, {
       more: async () => {
         if (links.to(shard) !== link) throw cursorLost(shard);

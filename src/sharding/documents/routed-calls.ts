@@ -4,8 +4,8 @@ import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { compileAggregate } from "../../engine/documents/aggregate-documents.ts";
 import type { DocumentCalls } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
-import { distinctIn } from "../../engine/documents/read-documents.ts";
-import { afterwards } from "../../engine/documents/soon.ts";
+import { collectDistinctValues } from "../../engine/documents/read-documents.ts";
+import { andThen } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { bucketAway, isOnlyOn } from "../../models/documents/placement.ts";
 import type { BucketRoutes, BucketTarget } from "./bucket-routes.ts";
@@ -69,7 +69,7 @@ export function routedDocumentCalls(
       const { collation } = compileAggregate(host.parts, context, request).environment;
       const parts = { ...host.parts, context, maxTimeMs, inputs: new ShardInputs() };
       const open = () => parts.inputs.lazily(() => calls.aggregate(context, request));
-      return distinctIn(parts, open, { path, collation });
+      return collectDistinctValues(parts, open, { path, collation });
     },
     changeIndex: (context, request) => {
       const checked = routes.retrying(context, request.bucket, () => {
@@ -79,7 +79,7 @@ export function routedDocumentCalls(
           reads.scatter(target, "changeIndex", { ...request, isDryRun: true }),
         );
       });
-      return afterwards(checked, () => routes.host.calls.changeIndex(context, request));
+      return andThen(checked, () => routes.host.calls.changeIndex(context, request));
     },
   };
   return calls;

@@ -4,7 +4,7 @@
  */
 import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import type { DocumentCursor, MaybePromise } from "../../engine/documents/documents-api.ts";
-import type { AwaitedInputs } from "../../engine/documents/step-reader.ts";
+import type { RemoteQueryInputs } from "../../engine/documents/step-reader.ts";
 import type { Steps, Working } from "../../mql/steps.ts";
 
 /** The size of the first read, which fits in the batch that arrived with the cursor. */
@@ -12,7 +12,7 @@ const FIRST_DOCUMENTS = 100;
 const BATCH_DOCUMENTS = 5_000;
 const BATCH_BYTES = 1024 * 1024;
 
-export class ShardInputs implements AwaitedInputs {
+export class ShardInputs implements RemoteQueryInputs {
   awaited: Promise<void> | undefined;
   readonly #cursors = new Set<DocumentCursor>();
   #isClosed = false;

@@ -14,7 +14,7 @@ import type {
   DocumentRouter,
 } from "../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
-import { atOnce } from "../../engine/documents/soon.ts";
+import { expectSync } from "../../engine/documents/soon.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session, TransactionControl } from "../../engine/sessions/session.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -146,7 +146,7 @@ export class ShardedDocuments implements DocumentRouter {
       const isFree =
         links.own === META_SHARD || (context.transaction === undefined && held.isEmpty);
       const isHere = isFree && isOnlyOn(bucket, links.own);
-      if (isHere) return context.atomically(() => atOnce(work(context)));
+      if (isHere) return context.atomically(() => expectSync(work(context)));
       if (context.transaction === undefined) return transactWithRetries(this.#host, context, work);
       return this.#routes.orEnd(context, () => work(context));
     });

@@ -23,9 +23,9 @@ import type {
   MaybePromise,
 } from "../../engine/documents/documents-api.ts";
 import { StepReader } from "../../engine/documents/step-reader.ts";
-import { viewOf } from "../../engine/documents/view-definition.ts";
-import { sourceOf, tooDeep, VIEW_DEPTH_MAX } from "../../engine/documents/views.ts";
-import { writeResults } from "../../engine/documents/write-results.ts";
+import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
+import { resolveViews, viewDepthError, VIEW_DEPTH_MAX } from "../../engine/documents/views.ts";
+import { writePipelineOutput } from "../../engine/documents/write-results.ts";
 import { bucketsInPipeline } from "../../engine/operations/pipeline-needs.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import {
@@ -90,7 +90,7 @@ export function routePipeline(
   const named = bucketsInPipeline(request.pipeline);
   return routes.retrying(context, request.bucket, () => {
     const target = routes.find(context, request.bucket);
-    if (target !== undefined && named.length === 0 && !viewOf(target.bucket.settings)) {
+    if (target !== undefined && named.length === 0 && !viewDefinitionOf(target.bucket.settings)) {
       const [shard, other] = placementOf(target.bucket).shards;
       if (other === undefined) return routes.on(target, must(shard), call);
     } else if (links.own !== META_SHARD) return routes.onMeta(context, call);
@@ -116,7 +116,7 @@ export function usesOtherShards(
       const found = currentBucket(host, there, each.bucket);
       if (found === undefined || seen.has(found.id)) return false;
       seen.add(found.id);
-      const view = viewOf(found.settings);
+      const view = viewDefinitionOf(found.settings);
       return view === undefined ? isRemoteBucket(found) : uses(there, view.viewOn, view.pipeline);
     });
   };
@@ -166,7 +166,7 @@ class CrossShardPipeline implements PipelineSources {
     }
     const deadline = parts.buckets.locks.deadlineOf(maxTimeMs);
     const results = { reader, end, environment, skipsValidator, deadline };
-    return writeResults(parts, context, results).finally(() => reader.close());
+    return writePipelineOutput(parts, context, results).finally(() => reader.close());
   }
 
   find(from: CollectionName, node: FilterNode = { kind: "always" }): Steps<Buffer> {
@@ -177,7 +177,7 @@ class CrossShardPipeline implements PipelineSources {
     if (source?.pipeline === undefined) {
       return this.#inputs.lazily(() => calls.scan(context, { ...request, node }));
     }
-    if (this.#depth === VIEW_DEPTH_MAX) throw tooDeep();
+    if (this.#depth === VIEW_DEPTH_MAX) throw viewDepthError();
     const ofView = { ...request, pipeline: source.pipeline, depth: this.#depth + 1 };
     const all = this.#inputs.lazily(() => routePipeline(this.#host, context, ofView));
     return eachBytes(matching(all, filterOf(node, environment)));
@@ -204,7 +204,10 @@ class CrossShardPipeline implements PipelineSources {
     const isOwn = database === undefined || database === this.#reader.namespaceName;
     const context = isOwn ? this.#reader : openNamespaceContext(this.#host.routes.host, database);
     const namespace = buckets.namespaceOf(context);
-    return { context, source: namespace && sourceOf(buckets, context.view(), { namespace, name }) };
+    return {
+      context,
+      source: namespace && resolveViews(buckets, context.view(), { namespace, name }),
+    };
   }
 
   async #open(): Promise<Steps<Buffer>> {

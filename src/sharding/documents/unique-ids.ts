@@ -19,8 +19,8 @@ import { findElement } from "../../bson/read.ts";
 import { shardDownError } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
-import { Locked } from "../../engine/documents/document-locks.ts";
-import type { MaybePromise, NewIds } from "../../engine/documents/documents-api.ts";
+import { DocumentLockedError } from "../../engine/documents/document-locks.ts";
+import type { MaybePromise, IdUniquenessCheck } from "../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { duplicateId, idName, rowOf } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -85,7 +85,10 @@ export class UniqueIds {
   }
 
   /** Runs a call that passes each new document to `ids`. */
-  checking<T>(call: InsertContext, run: (ids: NewIds) => MaybePromise<T>): MaybePromise<T> {
+  checking<T>(
+    call: InsertContext,
+    run: (ids: IdUniquenessCheck) => MaybePromise<T>,
+  ): MaybePromise<T> {
     const check = new IdCheck(this.#parts, call);
     let result: MaybePromise<T> | undefined;
     try {
@@ -97,7 +100,7 @@ export class UniqueIds {
   }
 }
 
-class IdCheck implements NewIds {
+class IdCheck implements IdUniquenessCheck {
   readonly reservation: IdReservation;
   readonly #parts: Parts;
   readonly #call: InsertContext;
@@ -130,7 +133,7 @@ class IdCheck implements NewIds {
     // An atomic context here is always a trial run. It cannot wait for a lookup, and is undone
     // anyway.
     if (state === "undecided" && !context.isAtomic) {
-      throw new Locked(new RowsLockedError((run) => this.#decide().then(run)));
+      throw new DocumentLockedError(new RowsLockedError((run) => this.#decide().then(run)));
     }
   }
 

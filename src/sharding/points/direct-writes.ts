@@ -31,7 +31,7 @@ import type { Shard } from "../../shard/shard.ts";
 import type { FeedBypass } from "../../engine/series/standing/feed-bypass.ts";
 import { seriesSlot } from "../../engine/series/points/point-calls.ts";
 import type { PointCalls } from "../../engine/series/points/point-calls.ts";
-import type { SpreadPoints } from "../../engine/series/points/spread-points.ts";
+import type { ShardedPointStore } from "../../engine/series/points/spread-points.ts";
 
 /** Bodies below this size cost less to parse than to send to another process. */
 export const DIRECT_BYTES_MIN = 8 * 1024;
@@ -69,7 +69,7 @@ export interface DirectWritesParts {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly points: LinkService<PointCalls>;
-  readonly spread: SpreadPoints;
+  readonly spread: ShardedPointStore;
   readonly writer: LineWriter;
   readonly bypass: FeedBypass;
 }
@@ -101,7 +101,7 @@ export class DirectWrites {
 
   /**
    * Writes a body in the least busy process if possible, and otherwise calls `writeHere`. See
-   * WriteElsewhere.
+   * OffloadLineWrite.
    */
   async write(source: LineSource, writeHere: () => Promise<void>): Promise<void> {
     const { database, report } = source;

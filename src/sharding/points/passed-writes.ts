@@ -8,7 +8,10 @@ import type { Links, LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { SeriesAccess, SeriesCaller } from "../../engine/operations/series-access.ts";
 import type { Users } from "../../engine/auth/users.ts";
-import type { SeriesWriteService, WriteLines } from "../../engine/series/results/write-service.ts";
+import type {
+  SeriesWriteService,
+  LineWriteRequest,
+} from "../../engine/series/results/write-service.ts";
 import { DIRECT_BYTES_MIN } from "./direct-writes.ts";
 import type { DirectWrites } from "./direct-writes.ts";
 
@@ -35,12 +38,12 @@ interface Written {
 }
 
 interface Calls {
-  write(sender: Sender, request: WriteLines): Written;
+  write(sender: Sender, request: LineWriteRequest): Written;
   /**
    * Requests a write of lines that the sender holds. Returns undefined if nothing was stored and
    * the sender must send the lines.
    */
-  offer(sender: Sender, request: WriteLines, heldId: number): Written | undefined;
+  offer(sender: Sender, request: LineWriteRequest, heldId: number): Written | undefined;
 }
 
 interface ForwardedWritesParts {
@@ -77,7 +80,7 @@ export class ForwardedWrites {
   }
 
   /** Works like SeriesWriteService.write(), for users without an API key or limits. */
-  async write(request: WriteLines, { caller, client }: WriteSender): Promise<Written> {
+  async write(request: LineWriteRequest, { caller, client }: WriteSender): Promise<Written> {
     const { links } = this.#parts;
     const sender = { user: caller === "nobody" ? undefined : caller.account?.name, client };
     await links.whenUp(META_SHARD);
@@ -91,7 +94,7 @@ export class ForwardedWrites {
     return Promise.allSettled(this.#running);
   }
 
-  async #write(sender: Sender, request: WriteLines): Promise<Written> {
+  async #write(sender: Sender, request: LineWriteRequest): Promise<Written> {
     const offer = (id: number) => {
       return this.#service.call(META_SHARD, "offer", sender, { ...request, lines: noLines }, id);
     };
@@ -100,7 +103,7 @@ export class ForwardedWrites {
     return written ?? this.#service.call(META_SHARD, "write", sender, request);
   }
 
-  #authorize({ user, client }: Sender, { database, lines }: WriteLines): SeriesCaller {
+  #authorize({ user, client }: Sender, { database, lines }: LineWriteRequest): SeriesCaller {
     const { users, access } = this.#parts.rights;
     const account = user === undefined ? undefined : users.find(user);
     const caller = user === undefined ? "nobody" : account && access.principalOf(account);

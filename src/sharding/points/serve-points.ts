@@ -22,10 +22,10 @@ import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { PointStorageMeter } from "../../engine/limits/point-bytes.ts";
-import { answerOf } from "../../engine/series/points/point-views.ts";
-import type { SinglePoints, ViewQuestion } from "../../engine/series/points/point-views.ts";
+import { handlePointViewRequest } from "../../engine/series/points/point-views.ts";
+import type { IndividualPoints, PointViewMethod } from "../../engine/series/points/point-views.ts";
 import type { SeriesModels } from "../../engine/series/state/series-models.ts";
-import type { Delivery, PointCalls } from "../../engine/series/points/point-calls.ts";
+import type { OutboxDelivery, PointCalls } from "../../engine/series/points/point-calls.ts";
 import { seriesSlot } from "../../engine/series/points/point-calls.ts";
 
 /**
@@ -91,7 +91,7 @@ export function servePoints(parts: PointServiceParts): LinkService<PointCalls> {
  * Applies outbox deliveries in order. Like store(), it returns promises that resolve when the
  * writes are durable.
  */
-async function apply(deliveries: readonly Delivery[], end: Key, parts: PointServiceParts) {
+async function apply(deliveries: readonly OutboxDelivery[], end: Key, parts: PointServiceParts) {
   const { shard, models } = parts;
   const applied = (): Key => {
     const key = keyFromBytes(shard.tip.get(deliveredKey) ?? new Uint8Array());
@@ -173,7 +173,7 @@ async function keepOnly(map: SlotMap, { links, shard, models: { own } }: PointSe
   await own.seal();
 }
 
-function pointsOf(removals: readonly Removal[]): SinglePoints {
+function pointsOf(removals: readonly Removal[]): IndividualPoints {
   const times = new Map<number, Set<bigint>>();
   for (const { time, seriesIds } of removals) {
     for (const id of seriesIds) times.set(id, (times.get(id) ?? new Set<bigint>()).add(time));
@@ -201,12 +201,14 @@ class OpenViews {
     });
   }
 
-  async ask(number: number, name: ViewQuestion, asked: unknown): Promise<unknown> {
+  async ask(number: number, name: PointViewMethod, asked: unknown): Promise<unknown> {
     const open = this.#open.get(number);
     if (open === undefined) throw this.#ended();
     const pacer = new Pacer(paceOn(this.#parts.clock, open.abort.signal));
     const memory = new HeldPart(this.#parts.memory);
-    return answerOf(name, asked, { view: open.view, pacer, memory }).finally(() => memory.end());
+    return handlePointViewRequest(name, asked, { view: open.view, pacer, memory }).finally(() =>
+      memory.end(),
+    );
   }
 
   release(number: number): void {

@@ -22,7 +22,7 @@ import type { BindingMemberOptions } from "../../events/binding-runner.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { Documents } from "../documents.ts";
-import { failureText } from "./failure-text.ts";
+import { redactedFailureText } from "./failure-text.ts";
 import type { WriteEvent } from "./write-event.ts";
 
 /** The maximum number of events that are delivered but not written yet. */
@@ -32,8 +32,8 @@ const SLICE_MS = 4;
 /** The maximum number of attempts for a transaction that conflicts. */
 const TRIES_MAX = 20;
 /** A cross-shard transaction accepts events until it reaches this count or the time limit below. */
-const TOGETHER_MAX = 200;
-const TOGETHER_MS_MAX = 100;
+const BATCH_EVENTS_MAX = 200;
+const BATCH_MS_MAX = 100;
 /** The time limit for all attempts to write one event. */
 const TRANSACTION_MS_MAX = 60_000;
 /** The retry delay after a failure that the event did not cause, such as a full disk. */
@@ -65,7 +65,7 @@ export class BoundTopic {
   /**
    * The number of events per transaction. It is halved after a failure and doubled after a success.
    */
-  #together = TOGETHER_MAX;
+  #batchSize = BATCH_EVENTS_MAX;
   /**
    * The deliveries at the head of the queue that were already written in an earlier delivery's
    * transaction.
@@ -157,7 +157,7 @@ export class BoundTopic {
     } catch (error) {
       const isRemote = isBucketAway(error);
       if (isRemote || mongoCodeOf(error) === mongoCodes.MaxTimeMSExpired) {
-        const slow = isRemote ? this.#writeAway(delivery) : this.#writeSlowly(delivery, 1);
+        const slow = isRemote ? this.#writeRemote(delivery) : this.#writeInTransaction(delivery, 1);
         return slow.catch((late) => this.#fail(delivery, late));
       }
       return this.#fail(delivery, error);
@@ -173,16 +173,16 @@ export class BoundTopic {
    * Writes to a bucket on other shards. Each commit waits for the disk, so queued events are
    * batched.
    */
-  async #writeAway(first: Delivery): Promise<void> {
+  async #writeRemote(first: Delivery): Promise<void> {
     for (;;) {
-      const count = Math.min(this.#together, this.#waiting.size);
+      const count = Math.min(this.#batchSize, this.#waiting.size);
       try {
-        await this.#writeSlowly(first, count);
-        this.#together = Math.min(2 * this.#together, TOGETHER_MAX);
+        await this.#writeInTransaction(first, count);
+        this.#batchSize = Math.min(2 * this.#batchSize, BATCH_EVENTS_MAX);
         return;
       } catch (error) {
         if (count === 1 || this.#isStopped) throw error;
-        this.#together = Math.floor(count / 2);
+        this.#batchSize = Math.floor(count / 2);
       }
     }
   }
@@ -191,7 +191,7 @@ export class BoundTopic {
    * Writes up to `count` events in an interactive transaction, which can scan many documents or
    * reach other shards without blocking the event loop.
    */
-  async #writeSlowly(first: Delivery, count: number): Promise<void> {
+  async #writeInTransaction(first: Delivery, count: number): Promise<void> {
     const { session, model } = this.#options;
     model.responses.extend(first, TRANSACTION_MS_MAX);
     for (let tries = 1; ; tries++) {
@@ -200,7 +200,7 @@ export class BoundTopic {
       const { transaction } = session;
       if (transaction === undefined) throw new CronosError("CLOSED", "Transaction has ended");
       try {
-        const written = await this.#writeFirst(session.context, count);
+        const written = await this.#writeBatch(session.context, count);
         await transactions.commit(transaction);
         for (const each of written) if (each !== first) this.#written.add(each);
         return;
@@ -211,7 +211,7 @@ export class BoundTopic {
     }
   }
 
-  async #writeFirst(context: CallContext, count: number): Promise<Delivery[]> {
+  async #writeBatch(context: CallContext, count: number): Promise<Delivery[]> {
     const { write, clock } = this.#options;
     const written: Delivery[] = [];
     const began: number = clock.monotonic();
@@ -221,7 +221,7 @@ export class BoundTopic {
       await write(context, decodeEvent(source));
       context.writeAtCommit((tx) => this.#acknowledge(tx, delivery));
       written.push(delivery);
-      if (written.length === count || clock.monotonic() - began > TOGETHER_MS_MAX) break;
+      if (written.length === count || clock.monotonic() - began > BATCH_MS_MAX) break;
     }
     return written;
   }
@@ -234,7 +234,7 @@ export class BoundTopic {
     if (!delivery.isOut || delivery.isSettling || this.#isStopped) return undefined;
     const failure = toCronosError(thrown);
     const isCausedByEvent = failure.kind === "request" || isCronosError(thrown, "TIMEOUT");
-    const outcome = { ok: false, error: failureText(failure) } as const;
+    const outcome = { ok: false, error: redactedFailureText(failure) } as const;
     const postponed = { ...outcome, delayMs: PAUSE_MS, isPostponed: true };
     this.#member.settle(delivery, isCausedByEvent ? outcome : postponed);
     if (failure.code !== "LIMIT_EXCEEDED") return undefined;

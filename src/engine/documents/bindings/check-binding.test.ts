@@ -2,20 +2,24 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson, documentOf } from "../../../../test/support/documents-fixture.ts";
 import type { BsonArray } from "../../../bson/types.ts";
-import { checkUpdate } from "./check-binding.ts";
+import { checkBindingUpdate } from "./check-binding.ts";
 
 function check(update: unknown, filter: object = {}, isMulti = false): void {
-  checkUpdate({ filter: documentOf({ ...filter }), update: bson(update) as BsonArray, isMulti });
+  checkBindingUpdate({
+    filter: documentOf({ ...filter }),
+    update: bson(update) as BsonArray,
+    isMulti,
+  });
 }
 
-test("checkUpdate() accepts the fields of events", () => {
+test("checkBindingUpdate() accepts the fields of events", () => {
   check({ $inc: { n: "$$event.payload.n" }, $set: { m: "$$event.meta", at: "$$event.fireAt" } });
   check([{ $set: { all: "$$event", text: { $literal: "$$event.text" } } }]);
   const filter = { _id: "$$event.id", $expr: { $eq: ["$$event", 1] } };
   check({ $set: { a: "$$events.id" } }, filter, true);
 });
 
-test("checkUpdate() rejects unknown event fields", () => {
+test("checkBindingUpdate() rejects unknown event fields", () => {
   const cases: readonly (readonly [update: unknown, filter: object, message: RegExp])[] = [
     [
       { $set: { customer: "$$event.paylod.customer" } },
@@ -34,7 +38,7 @@ test("checkUpdate() rejects unknown event fields", () => {
   }
 });
 
-test("checkUpdate() rejects a replacement of many documents", () => {
+test("checkBindingUpdate() rejects a replacement of many documents", () => {
   check({ a: "$$event.id" }, { _id: 1 });
   assert.throws(() => check({ a: "$$event.id" }, {}, true), /multi update is not supported/);
 });

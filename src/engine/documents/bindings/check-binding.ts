@@ -8,8 +8,8 @@ import type { BsonValue } from "../../../bson/types.ts";
 import type { BoundUpdate } from "../../../models/documents/bindings.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { compileUpdate } from "../../../mql/update/compile-update.ts";
-import { checkMulti } from "../update-documents.ts";
-import { eventFields, filterFor, updateFor } from "./event-values.ts";
+import { rejectMultiReplacement } from "../update-documents.ts";
+import { eventFields, filterForEvent, updateForEvent } from "./event-values.ts";
 
 /** Sample event values of different types, because each operator accepts only some types. */
 const samples: readonly BsonValue[] = [1, "text", [1], new Map(), new BsonDate(0), true];
@@ -18,8 +18,12 @@ const samples: readonly BsonValue[] = [1, "text", [1], new Map(), new BsonDate(0
  * Throws if a filter or an update is invalid for any event. Both are compiled with each sample in
  * place of the $$event references, and at least one sample must succeed.
  */
-export function checkUpdate({ filter, update, isMulti }: Omit<BoundUpdate, "isUpsert">): void {
-  checkMulti({ update, isMulti });
+export function checkBindingUpdate({
+  filter,
+  update,
+  isMulti,
+}: Omit<BoundUpdate, "isUpsert">): void {
+  rejectMultiReplacement({ update, isMulti });
   checkNames(filter, { place: "filter", isExpression: false });
   checkNames(update, { place: "update", isExpression: isArray(update) });
   let fault: unknown;
@@ -27,8 +31,8 @@ export function checkUpdate({ filter, update, isMulti }: Omit<BoundUpdate, "isUp
     const values = (): BsonValue => sample;
     const variables = new Map<string, BsonValue>([["event", new Map()]]);
     try {
-      const compiled = compileFilter(filterFor(filter, values), { now: 0, variables });
-      compileUpdate(updateFor(update, values), { now: 0, variables, filter: compiled });
+      const compiled = compileFilter(filterForEvent(filter, values), { now: 0, variables });
+      compileUpdate(updateForEvent(update, values), { now: 0, variables, filter: compiled });
       return;
     } catch (error) {
       fault ??= error;
@@ -37,7 +41,7 @@ export function checkUpdate({ filter, update, isMulti }: Omit<BoundUpdate, "isUp
   throw fault;
 }
 
-interface Place {
+interface ValueLocation {
   /** The path of the value in error messages, such as "update.$set.total". */
   readonly place: string;
   /** Whether the value is inside a pipeline or $expr, where $$event is a variable. */
@@ -48,7 +52,7 @@ interface Place {
  * Throws for a reference to an unknown event field, which would otherwise be silently omitted from
  * every document.
  */
-function checkNames(value: BsonValue, { place, isExpression }: Place): void {
+function checkNames(value: BsonValue, { place, isExpression }: ValueLocation): void {
   if (typeof value === "string") {
     checkName(value, { place, isExpression });
   } else if (isArray(value)) {
@@ -62,7 +66,7 @@ function checkNames(value: BsonValue, { place, isExpression }: Place): void {
   }
 }
 
-function checkName(text: string, { place, isExpression }: Place): void {
+function checkName(text: string, { place, isExpression }: ValueLocation): void {
   if (text !== "$$event" && !text.startsWith("$$event.")) return;
   const [, name, more] = text.split(".");
   const hasFields = name === undefined ? undefined : eventFields.get(name);

@@ -28,7 +28,7 @@ import type { CallContext } from "../../sessions/call-context.ts";
 import type { Session } from "../../sessions/session.ts";
 import type { Documents } from "../documents.ts";
 import { BoundTopic } from "./bound-topic.ts";
-import { checkUpdate } from "./check-binding.ts";
+import { checkBindingUpdate } from "./check-binding.ts";
 import { eventWriter } from "./write-event.ts";
 
 /** The maximum number of bindings in all namespaces. Every change rechecks all bindings. */
@@ -58,7 +58,7 @@ export interface BindingInfo extends BindingRequest {
 }
 
 /** The names of the topic and the bucket that a binding needs permissions for. */
-export interface BoundPlaces {
+export interface BindingResources {
   readonly topic: { readonly namespace: string; readonly name: string };
   readonly target: { readonly namespace: string; readonly bucket: string };
   /** Whether the binding updates existing documents instead of inserting payloads. */
@@ -72,7 +72,7 @@ export interface DocumentBindingsParts {
   readonly documents: Documents;
   readonly users: Pick<Users, "onChange">;
   /** Returns why a binding may not run as this user, or undefined if it may. */
-  readonly refusal: (user: string | undefined, places: BoundPlaces) => string | undefined;
+  readonly refusal: (user: string | undefined, places: BindingResources) => string | undefined;
   readonly openSession: () => Session;
   /** Returns undefined if the namespace no longer exists. */
   readonly namespaceName: (id: number) => string | undefined;
@@ -86,8 +86,8 @@ export class DocumentBindings {
   /** The stopped bindings that were already logged, with their reasons. */
   #stopped: ReadonlyMap<string, string> = new Map();
   #isStarted = false;
-  #isLooking = false;
-  #forgetRights: (() => void) | undefined;
+  #isReconcileScheduled = false;
+  #unwatchPermissions: (() => void) | undefined;
 
   constructor(parts: DocumentBindingsParts) {
     this.#parts = parts;
@@ -97,16 +97,16 @@ export class DocumentBindings {
   start(): void {
     const { shard, users, model } = this.#parts;
     this.#isStarted = true;
-    this.#forgetRights = users.onChange(() => this.#lookSoon());
-    model.onTopicCreated.add(this.#lookSoon);
-    shard.attach({ rebuild: () => this.#lookSoon() });
-    this.#look();
+    this.#unwatchPermissions = users.onChange(() => this.#reconcileSoon());
+    model.onTopicCreated.add(this.#reconcileSoon);
+    shard.attach({ rebuild: () => this.#reconcileSoon() });
+    this.#reconcile();
   }
 
   /** Stops all bindings. Must be called before the shard is closed. */
   async close(): Promise<void> {
     this.#isStarted = false;
-    this.#forgetRights?.();
+    this.#unwatchPermissions?.();
     await this.#runner.stopAll();
   }
 
@@ -128,7 +128,7 @@ export class DocumentBindings {
         throw new CronosError("TOO_LARGE", `Database must have at most ${BINDINGS_MAX} bindings`);
       }
       putBinding(tx, made);
-      tx.onApplied(() => this.#lookSoon());
+      tx.onApplied(() => this.#reconcileSoon());
       return made;
     });
     return this.#infoOf(binding);
@@ -138,7 +138,7 @@ export class DocumentBindings {
   delete(context: CallContext, name: string): boolean {
     const { id } = context.namespace;
     return context.write((tx) => {
-      tx.onApplied(() => this.#lookSoon());
+      tx.onApplied(() => this.#reconcileSoon());
       return deleteBinding(tx, id, name);
     });
   }
@@ -162,7 +162,7 @@ export class DocumentBindings {
     };
   }
 
-  #placesOf({ namespaceId, topic, target, update }: Binding): BoundPlaces | undefined {
+  #resourcesOf({ namespaceId, topic, target, update }: Binding): BindingResources | undefined {
     const { namespaceName } = this.#parts;
     const own = namespaceName(namespaceId);
     const other = namespaceName(target.namespaceId);
@@ -175,20 +175,20 @@ export class DocumentBindings {
   }
 
   #refusalOf(binding: Binding): string | undefined {
-    const places = this.#placesOf(binding);
+    const places = this.#resourcesOf(binding);
     if (places === undefined) return "its namespace was removed";
     return this.#parts.refusal(binding.user, places);
   }
 
-  readonly #lookSoon = (): void => {
-    if (this.#isLooking || !this.#isStarted) return;
-    this.#isLooking = true;
-    this.#parts.clock.soon(() => this.#look());
+  readonly #reconcileSoon = (): void => {
+    if (this.#isReconcileScheduled || !this.#isStarted) return;
+    this.#isReconcileScheduled = true;
+    this.#parts.clock.soon(() => this.#reconcile());
   };
 
   /** Runs exactly the bindings that are defined and allowed. */
-  #look(): void {
-    this.#isLooking = false;
+  #reconcile(): void {
+    this.#isReconcileScheduled = false;
     if (!this.#isStarted) return;
     const wanted = new Map<string, () => BoundTopic>();
     const stopped = new Map<string, string>();
@@ -258,7 +258,7 @@ function bindingOf(request: BindingRequest, namespaceId: number, targetId: numbe
   }
   const { isUpsert = false, isMulti = false } = request;
   const bound = update && { filter: filter ?? new Map(), update, isUpsert, isMulti };
-  if (bound !== undefined) checkUpdate(bound);
+  if (bound !== undefined) checkBindingUpdate(bound);
   return {
     namespaceId,
     name,

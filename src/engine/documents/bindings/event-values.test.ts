@@ -6,10 +6,10 @@ import type { DecodedEvent } from "../../../models/events/messages/stored-event.
 import {
   eventFields,
   eventVariable,
-  filterFor,
+  filterForEvent,
   payloadDocument,
-  updateFor,
-  valuesOf,
+  updateForEvent,
+  eventValueLookup,
 } from "./event-values.ts";
 
 function event(payload: string | Uint8Array, meta: Readonly<Record<string, string>> = {}) {
@@ -17,10 +17,12 @@ function event(payload: string | Uint8Array, meta: Readonly<Record<string, strin
   return { ...place, payload: Buffer.from(payload), meta } satisfies DecodedEvent;
 }
 
-const values = valuesOf(eventVariable(event('{"n":5,"list":[1],"sly":{"$gt":0}}', { a: "b" })));
+const values = eventValueLookup(
+  eventVariable(event('{"n":5,"list":[1],"sly":{"$gt":0}}', { a: "b" })),
+);
 type Fields = Readonly<Record<string, unknown>>;
 
-test("filterFor() substitutes values, never operators", () => {
+test("filterForEvent() substitutes values, never operators", () => {
   const cases: readonly (readonly [Fields, Fields])[] = [
     [
       { _id: "$$event.id", a: 1 },
@@ -37,19 +39,19 @@ test("filterFor() substitutes values, never operators", () => {
     [{ $expr: { $eq: ["$a", "$$event.id"] } }, { $expr: { $eq: ["$a", "$$event.id"] } }],
   ];
   for (const [filter, expected] of cases) {
-    assert.deepEqual(plain(filterFor(documentOf(filter), values)), expected);
+    assert.deepEqual(plain(filterForEvent(documentOf(filter), values)), expected);
   }
   const missing = documentOf({ a: "$$event.payload.none" });
-  assert.throws(() => filterFor(missing, values), /Event has no \$\$event\.payload\.none/);
+  assert.throws(() => filterForEvent(missing, values), /Event has no \$\$event\.payload\.none/);
 });
 
-test("updateFor() omits fields that the event lacks", () => {
+test("updateForEvent() omits fields that the event lacks", () => {
   const update = documentOf({ $set: { a: "$$event.payload.none", b: "$$event.meta.a", c: 1 } });
-  assert.deepEqual(plain(updateFor(update, values)), { $set: { b: "b", c: 1 } });
+  assert.deepEqual(plain(updateForEvent(update, values)), { $set: { b: "b", c: 1 } });
   const pipeline = [documentOf({ $set: { a: "$$event.id" } })];
-  assert.equal(updateFor(pipeline, values), pipeline);
+  assert.equal(updateForEvent(pipeline, values), pipeline);
   const sly = documentOf({ $push: { a: "$$event.payload.sly" } });
-  assert.throws(() => updateFor(sly, values), /names that start with "\$"$/);
+  assert.throws(() => updateForEvent(sly, values), /names that start with "\$"$/);
 });
 
 test("payloads are documents, other values, text or bytes", () => {

@@ -15,7 +15,7 @@ import { parseExtendedDocument, parseExtendedJson } from "../../../bson/extended
 import { Binary, BsonDate, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
-import { unwritable } from "./failure-text.ts";
+import { unwritableEventError } from "./failure-text.ts";
 
 /** The optional metadata tag that determines an event's partition. */
 const KEY_TAG = "partition_key";
@@ -67,7 +67,7 @@ export const eventFields: ReadonlyMap<string, boolean> = new Map([
 /** Returns the event's value at a path such as "payload.size", or undefined if there is none. */
 export type EventValues = (path: string) => BsonValue | undefined;
 
-export function valuesOf(event: BsonDocument): EventValues {
+export function eventValueLookup(event: BsonDocument): EventValues {
   return (path) => {
     let value: BsonValue | undefined = event;
     for (const name of path.split(".")) {
@@ -97,11 +97,13 @@ function textOf(payload: Uint8Array): string | undefined {
 }
 
 function unreadable(id: string, state: string): CronosError {
-  return unwritable(`Payload of event ${JSON.stringify(id)} must be a JSON object: ${state}`);
+  return unwritableEventError(
+    `Payload of event ${JSON.stringify(id)} must be a JSON object: ${state}`,
+  );
 }
 
 /** Substitutes an event's values into a filter. Throws INVALID_ARGUMENT if a value is missing. */
-export function filterFor(filter: BsonDocument, values: EventValues): BsonDocument {
+export function filterForEvent(filter: BsonDocument, values: EventValues): BsonDocument {
   return new Map(Array.from(filter, ([name, value]) => [name, condition(name, value, values)]));
 }
 
@@ -110,26 +112,26 @@ function condition(name: string, value: BsonValue, values: EventValues): BsonVal
   if (name === "$expr") return value;
   const path = pathIn(value);
   if (path !== undefined) {
-    const found = neededAt(values, path);
+    const found = requiredValueAt(values, path);
     return name.startsWith("$") ? found : new Map([["$eq", found]]);
   }
   if (isArray(value)) {
     // The elements of $and, $or and $nor are filters. Elements of other arrays are literals.
     const isOfFilters = /^\$(?:and|n?or)$/.test(name);
     return value.map((each) => {
-      return isOfFilters && isDocument(each) ? filterFor(each, values) : literal(each, values);
+      return isOfFilters && isDocument(each) ? filterForEvent(each, values) : literal(each, values);
     });
   }
   if (!isDocument(value)) return value;
   const [first = ""] = value.keys();
   const isCondition = first.startsWith("$") || name === "$elemMatch" || name === "$not";
-  return isCondition ? filterFor(value, values) : literal(value, values);
+  return isCondition ? filterForEvent(value, values) : literal(value, values);
 }
 
 /** Substitutes an event's values into a literal of a filter. Throws if a value is missing. */
 function literal(value: BsonValue, values: EventValues): BsonValue {
   const path = pathIn(value);
-  if (path !== undefined) return neededAt(values, path);
+  if (path !== undefined) return requiredValueAt(values, path);
   if (isArray(value)) return value.map((each) => literal(each, values));
   if (!isDocument(value)) return value;
   return new Map(Array.from(value, ([name, each]) => [name, literal(each, values)]));
@@ -139,7 +141,7 @@ function literal(value: BsonValue, values: EventValues): BsonValue {
  * Substitutes an event's values into an update. A pipeline is unchanged, because it reads the
  * variable $$event.
  */
-export function updateFor(
+export function updateForEvent(
   update: BsonDocument | BsonArray,
   values: EventValues,
 ): BsonDocument | BsonArray {
@@ -170,7 +172,7 @@ function filledValue(value: BsonValue, values: EventValues): BsonValue | undefin
 function withoutOperators(value: BsonValue | undefined, path: string): BsonValue | undefined {
   const [first = ""] = isDocument(value) ? value.keys() : [];
   if (!first.startsWith("$")) return value;
-  throw unwritable(`$$event.${path} must not have names that start with "$"`);
+  throw unwritableEventError(`$$event.${path} must not have names that start with "$"`);
 }
 
 /** Returns the path of a reference: "payload.size" for the string "$$event.payload.size". */
@@ -178,8 +180,8 @@ function pathIn(value: BsonValue): string | undefined {
   return typeof value === "string" ? reference.exec(value)?.[1] : undefined;
 }
 
-function neededAt(values: EventValues, path: string): BsonValue {
+function requiredValueAt(values: EventValues, path: string): BsonValue {
   const value = values(path);
   if (value !== undefined) return value;
-  throw unwritable(`Event has no $$event.${path}, which the filter needs`);
+  throw unwritableEventError(`Event has no $$event.${path}, which the filter needs`);
 }

@@ -7,11 +7,11 @@ import { CronosError } from "../../../base/errors.ts";
 import { codeNameOf, mongoCodeOf, mongoCodes } from "../../../mql/mql-error.ts";
 
 /** Creates an error whose message is marked as free of payload data, and so is safe to show. */
-export function unwritable(text: string): CronosError {
+export function unwritableEventError(text: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", text, { details: { isWithoutPayload: true } });
 }
 
-export function failureText(error: CronosError): string {
+export function redactedFailureText(error: CronosError): string {
   const { code, kind, details, message } = error;
   const mongoCode = mongoCodeOf(error);
   const isOfServer = kind === "retry" || (code === "NOT_FOUND" && mongoCode === undefined);

@@ -6,7 +6,13 @@ import type { DecodedEvent } from "../../../models/events/messages/stored-event.
 import type { CallContext } from "../../sessions/call-context.ts";
 import type { MaybePromise } from "../documents-api.ts";
 import type { Documents } from "../documents.ts";
-import { eventVariable, filterFor, payloadDocument, updateFor, valuesOf } from "./event-values.ts";
+import {
+  eventVariable,
+  filterForEvent,
+  payloadDocument,
+  updateForEvent,
+  eventValueLookup,
+} from "./event-values.ts";
 
 /**
  * Writes an event in the session's current operation or transaction, and throws if the write fails.
@@ -19,14 +25,14 @@ const OPERATION_MS_MAX = 20;
 /** The time limit in an interactive transaction, which yields to other requests. */
 const TRANSACTION_MS_MAX = 10_000;
 
-export interface WriterParts {
+export interface EventWriterParts {
   readonly documents: Pick<Documents, "insert" | "update">;
   /** Returns undefined if the namespace no longer exists. */
   readonly namespaceName: (id: number) => string | undefined;
 }
 
 export function eventWriter(
-  { documents, namespaceName }: WriterParts,
+  { documents, namespaceName }: EventWriterParts,
   { target, update: bound }: Binding,
 ): WriteEvent {
   const { bucket } = target;
@@ -41,11 +47,11 @@ export function eventWriter(
       return documents.insert(context, { bucket, documents: [document], isAtomic: true });
     }
     const variable = eventVariable(event);
-    const values = valuesOf(variable);
+    const values = eventValueLookup(variable);
     return documents.update(context, {
       bucket,
-      filter: filterFor(bound.filter, values),
-      update: updateFor(bound.update, values),
+      filter: filterForEvent(bound.filter, values),
+      update: updateForEvent(bound.update, values),
       isMulti: bound.isMulti,
       isUpsert: bound.isUpsert,
       let: new Map([["event", variable]]),

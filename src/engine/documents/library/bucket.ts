@@ -10,17 +10,22 @@ import type {
   Found,
   FoundInTransaction,
 } from "./bucket-api.ts";
-import type { ChangeBatch, DocumentScope, DocumentSource, ReadingCall } from "./document-source.ts";
-import { encodedCalls } from "./encoded-calls.ts";
+import type {
+  ChangeBatch,
+  DocumentScope,
+  DocumentSource,
+  BucketCursorCall,
+} from "./document-source.ts";
+import { bucketCallEncoders } from "./encoded-calls.ts";
 import type { EncodedCall } from "./encoded-calls.ts";
-import { readPlain } from "./read-plain.ts";
+import { readPlainObject } from "./read-plain.ts";
 import { encodeArguments } from "./write-plain.ts";
 
 type Encode = () => EncodedCall<unknown>;
 
 /**
- * Has one method for each entry of `encodedCalls`. The methods are on the prototype, so all buckets
- * share them.
+ * Has one method for each entry of `bucketCallEncoders`. The methods are on the prototype, so all
+ * buckets share them.
  */
 class BucketCalls {
   readonly #run: (encode: Encode) => unknown;
@@ -30,7 +35,7 @@ class BucketCalls {
   }
 
   static {
-    for (const [name, encode] of Object.entries(encodedCalls)) {
+    for (const [name, encode] of Object.entries(bucketCallEncoders)) {
       const value = function (this: BucketCalls, ...args: unknown[]): unknown {
         return this.#run(() => Reflect.apply(encode, undefined, args) as EncodedCall<unknown>);
       };
@@ -46,12 +51,13 @@ export function bucketApi<T extends object>(source: DocumentSource, bucket: stri
   });
   const others: Pick<BucketApi<T>, "find" | "aggregate" | "watch"> = {
     find: (filter?: object, options?: object) => {
-      return found<never>(source, findCall(bucket, { filter, options }));
+      return asyncCursor<never>(source, findCall(bucket, { filter, options }));
     },
-    aggregate: (pipeline, options) => found(source, aggregateCall(bucket, { pipeline, options })),
+    aggregate: (pipeline, options) =>
+      asyncCursor(source, aggregateCall(bucket, { pipeline, options })),
     watch: ({ after } = {}) => changesOf<T>(source.watch(bucket, after)),
   };
-  // The cast is safe because `encodedCalls` is typed after the same interface.
+  // The cast is safe because `bucketCallEncoders` is typed after the same interface.
   return Object.assign(calls, others) as unknown as BucketApi<T>;
 }
 
@@ -65,20 +71,20 @@ export function bucketScope<T extends object>(
   });
   const others: Pick<BucketScope<T>, "find" | "aggregate"> = {
     find: (filter?: object, options?: object) => {
-      return foundAtOnce<never>(source, findCall(bucket, { filter, options }));
+      return syncCursor<never>(source, findCall(bucket, { filter, options }));
     },
     aggregate: (pipeline, options) => {
-      return foundAtOnce(source, aggregateCall(bucket, { pipeline, options }));
+      return syncCursor(source, aggregateCall(bucket, { pipeline, options }));
     },
   };
   return Object.assign(calls, others) as unknown as BucketScope<T>;
 }
 
-function findCall(bucket: string, args: object): ReadingCall {
+function findCall(bucket: string, args: object): BucketCursorCall {
   return { bucket, operation: "find", args: encodeArguments("bucket.find()", args) };
 }
 
-function aggregateCall(bucket: string, args: object): ReadingCall {
+function aggregateCall(bucket: string, args: object): BucketCursorCall {
   return { bucket, operation: "aggregate", args: encodeArguments("bucket.aggregate()", args) };
 }
 
@@ -86,10 +92,10 @@ function aggregateCall(bucket: string, args: object): ReadingCall {
  * Returns an asynchronous cursor over the call's results. The `Row` type is not checked at run
  * time.
  */
-function found<Row>(source: DocumentSource, call: ReadingCall): Found<Row> {
+function asyncCursor<Row>(source: DocumentSource, call: BucketCursorCall): Found<Row> {
   async function* read(): AsyncGenerator<Row, undefined> {
     for await (const { documents, isLast } of source.read(call)) {
-      for (const document of documents) yield readPlain(document) as Row;
+      for (const document of documents) yield readPlainObject(document) as Row;
       if (isLast) break;
     }
   }
@@ -102,10 +108,10 @@ function found<Row>(source: DocumentSource, call: ReadingCall): Found<Row> {
   return Object.assign(rows, { toArray });
 }
 
-function foundAtOnce<Row>(source: DocumentScope, call: ReadingCall): FoundInTransaction<Row> {
+function syncCursor<Row>(source: DocumentScope, call: BucketCursorCall): FoundInTransaction<Row> {
   function* read(): Generator<Row, undefined> {
     for (const { documents, isLast } of source.read(call)) {
-      for (const document of documents) yield readPlain(document) as Row;
+      for (const document of documents) yield readPlainObject(document) as Row;
       if (isLast) break;
     }
   }
@@ -126,7 +132,7 @@ function changesOf<T extends object>(batches: AsyncIterator<ChangeBatch, undefin
     for (let next = first; ; next = batches.next()) {
       const { done, value } = await next;
       if (done === true) return undefined;
-      for (const change of value.changes) yield readPlain(change) as unknown as Change<T>;
+      for (const change of value.changes) yield readPlainObject(change) as unknown as Change<T>;
     }
   }
   const rows = read();

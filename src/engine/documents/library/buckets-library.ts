@@ -7,7 +7,7 @@ import type { Documents } from "../documents.ts";
 import type { BucketApi, BucketScope } from "./bucket-api.ts";
 import { bucketApi, bucketScope } from "./bucket.ts";
 import type { DocumentSource } from "./document-source.ts";
-import { DocumentsInUse } from "./documents-in-use.ts";
+import { BucketCallGuard } from "./documents-in-use.ts";
 import { DocumentsInTransaction, LocalDocuments } from "./local-documents.ts";
 import type { LocalDocumentsParts } from "./local-documents.ts";
 
@@ -25,11 +25,11 @@ export class BucketsLibrary {
   readonly #parts: BucketsLibraryParts;
   /** One session for each namespace, so that a program reads its own writes. */
   readonly #contexts = new Map<string, CallContext>();
-  readonly #use: DocumentsInUse;
+  readonly #use: BucketCallGuard;
 
   constructor(parts: BucketsLibraryParts) {
     this.#parts = parts;
-    this.#use = new DocumentsInUse(parts.checkOutside);
+    this.#use = new BucketCallGuard(parts.checkOutside);
   }
 
   bucket<T extends object>(namespace: string, name: string): BucketApi<T> {

@@ -7,28 +7,28 @@ import { showValue } from "../../../mql/show-value.ts";
 
 const nothing: BsonDocument = new Map();
 
-export class CallArguments {
+export class BucketCallArguments {
   readonly #operation: string;
   readonly #fields: BsonDocument;
   /** The prefix of field names in error messages, such as "options.". */
-  readonly #place: string;
-  #options: CallArguments | undefined;
+  readonly #pathPrefix: string;
+  #options: BucketCallArguments | undefined;
 
   private constructor(operation: string, fields: BsonDocument, place = "") {
     this.#operation = operation;
     this.#fields = fields;
-    this.#place = place;
+    this.#pathPrefix = place;
   }
 
-  static read(operation: string, args: Buffer): CallArguments {
-    return new CallArguments(operation, readDocument(args));
+  static read(operation: string, args: Buffer): BucketCallArguments {
+    return new BucketCallArguments(operation, readDocument(args));
   }
 
   /** The fields of the optional `options` argument. */
-  get options(): CallArguments {
+  get options(): BucketCallArguments {
     if (this.#options === undefined) {
       const fields = this.document("options") ?? nothing;
-      this.#options = new CallArguments(this.#operation, fields, "options.");
+      this.#options = new BucketCallArguments(this.#operation, fields, "options.");
     }
     return this.#options;
   }
@@ -89,7 +89,7 @@ export class CallArguments {
 
   #refusal(name: string, value: BsonValue | undefined, expected: string): Error {
     const shown = value === undefined ? undefined : showValue(value);
-    const place = `bucket.${this.#operation}() ${this.#place}${name}`;
+    const place = `bucket.${this.#operation}() ${this.#pathPrefix}${name}`;
     return invalidArgument(place, shown, expected);
   }
 }

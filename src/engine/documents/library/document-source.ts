@@ -27,9 +27,12 @@
 import type { BucketScope } from "./bucket-api.ts";
 
 /** Alternative operation names, for compatibility with MongoDB's drivers. */
-export type Alias = "insertOne" | "countDocuments";
+export type BucketCallAlias = "insertOne" | "countDocuments";
 
-export type CallName = Exclude<keyof BucketScope, Alias | ReadingCall["operation"]>;
+export type BucketCallName = Exclude<
+  keyof BucketScope,
+  BucketCallAlias | BucketCursorCall["operation"]
+>;
 
 export interface BucketCall<Name extends string = string> {
   readonly bucket: string;
@@ -37,7 +40,7 @@ export interface BucketCall<Name extends string = string> {
   readonly args: Buffer;
 }
 
-export type ReadingCall = BucketCall<"find" | "aggregate">;
+export type BucketCursorCall = BucketCall<"find" | "aggregate">;
 
 export interface DocumentBatch {
   readonly documents: readonly Buffer[];
@@ -58,9 +61,9 @@ export interface DocumentSource {
    * Resolves when everything that the call read and wrote is durable. The result is undefined if
    * the reply has no document.
    */
-  call(call: BucketCall<CallName>): Promise<Buffer | undefined>;
+  call(call: BucketCall<BucketCallName>): Promise<Buffer | undefined>;
   /** Reads batches of documents on demand, from one snapshot. */
-  read(call: ReadingCall): AsyncIterableIterator<DocumentBatch, undefined>;
+  read(call: BucketCursorCall): AsyncIterableIterator<DocumentBatch, undefined>;
   /**
    * Returns the changes after the token, or from now on. Calling return() ends a waiting next().
    */
@@ -69,6 +72,6 @@ export interface DocumentSource {
 
 /** The synchronous counterpart of `DocumentSource`, used in a running transaction. */
 export interface DocumentScope {
-  call(call: BucketCall<CallName>): Buffer | undefined;
-  read(call: ReadingCall): Generator<DocumentBatch, undefined>;
+  call(call: BucketCall<BucketCallName>): Buffer | undefined;
+  read(call: BucketCursorCall): Generator<DocumentBatch, undefined>;
 }

@@ -5,7 +5,7 @@
 import { closedError } from "../../../shard/shard-errors.ts";
 import type { ChangeFeed } from "../documents-api.ts";
 
-export class DocumentsInUse {
+export class BucketCallGuard {
   readonly #checkOutside: () => void;
   readonly #feeds = new Set<ChangeFeed>();
   #isClosed = false;

@@ -2,30 +2,30 @@
 import { invalidArgument } from "../../../base/invalid-argument.ts";
 import type { BucketScope } from "./bucket-api.ts";
 import type { AnyDocument } from "./document-types.ts";
-import type { Alias, CallName } from "./document-source.ts";
-import { readPlain } from "./read-plain.ts";
+import type { BucketCallAlias, BucketCallName } from "./document-source.ts";
+import { readPlainObject } from "./read-plain.ts";
 import { encodeArguments } from "./write-plain.ts";
 
 export interface EncodedCall<Answer> {
-  readonly operation: CallName;
+  readonly operation: BucketCallName;
   readonly args: Buffer;
   readonly read: (answer: Buffer | undefined) => Answer;
 }
 
 /** One encoder for each operation, with the same parameters as the bucket's method. */
 type Encoders = {
-  readonly [Name in CallName | Alias]: (
+  readonly [Name in BucketCallName | BucketCallAlias]: (
     ...args: Parameters<BucketScope<AnyDocument>[Name]>
   ) => EncodedCall<ReturnType<BucketScope<AnyDocument>[Name]>>;
 };
 
-export const encodedCalls: Encoders = {
+export const bucketCallEncoders: Encoders = {
   insert: (document) => encoded("insert", { document }, ({ ids }) => (ids as unknown[])[0]),
-  insertOne: (document) => encodedCalls.insert(document),
+  insertOne: (document) => bucketCallEncoders.insert(document),
   insertMany: (documents) => encoded("insertMany", { documents }, field("ids")),
   findOne: (filter, options) => encodedFind("findOne", { filter, options }),
   count: (filter, options) => encoded("count", { filter, options }, field("count")),
-  countDocuments: (filter, options) => encodedCalls.count(filter, options),
+  countDocuments: (filter, options) => bucketCallEncoders.count(filter, options),
   distinct: (path, filter, options) => {
     return encoded("distinct", { field: path, filter, options }, field("values"));
   },
@@ -63,23 +63,23 @@ export const encodedCalls: Encoders = {
 };
 
 function encoded<Answer>(
-  operation: CallName,
+  operation: BucketCallName,
   args: object,
   read: (answer: AnyDocument) => Answer,
 ): EncodedCall<Answer> {
   const bytes = encodeArguments(`bucket.${operation}()`, args);
   const readAnswer = (given: Buffer | undefined): Answer => {
-    return read(given === undefined ? {} : readPlain(given));
+    return read(given === undefined ? {} : readPlainObject(given));
   };
   return { operation, args: bytes, read: readAnswer };
 }
 
 /** Encodes a call whose reply is one document or nothing. */
-function encodedFind<Row>(operation: CallName, args: object): EncodedCall<Row | undefined> {
+function encodedFind<Row>(operation: BucketCallName, args: object): EncodedCall<Row | undefined> {
   const bytes = encodeArguments(`bucket.${operation}()`, args);
   const read = (given: Buffer | undefined): Row | undefined => {
     // The caller's `Row` type is not checked at run time.
-    return given === undefined ? undefined : (readPlain(given) as Row);
+    return given === undefined ? undefined : (readPlainObject(given) as Row);
   };
   return { operation, args: bytes, read };
 }

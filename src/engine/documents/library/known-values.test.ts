@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { inspect } from "node:util";
 import { BSON } from "mongodb";
-import { readPlain } from "./read-plain.ts";
+import { readPlainObject } from "./read-plain.ts";
 import { Decimal128, ObjectId } from "./values.ts";
 import { encodeArguments } from "./write-plain.ts";
 
@@ -28,7 +28,7 @@ test("values of the bson package's classes are encoded to the same bytes", () =>
   const bytes = encodeArguments("f()", document);
   assert.deepEqual(bytes, Buffer.from(BSON.serialize(document)));
   // A document that was read can be written back, and only the types of numbers may change.
-  const plain = readPlain(bytes);
+  const plain = readPlainObject(bytes);
   assert.deepEqual([plain["double"], plain["int32"], plain["long"]], [5, 5, -5]);
   const again = { ...plain, double: document.double, int32: document.int32, long: document.long };
   assert.deepEqual(encodeArguments("f()", again), bytes);

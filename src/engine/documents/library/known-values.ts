@@ -22,24 +22,25 @@ import {
 import { Decimal128, ObjectId } from "./values.ts";
 
 /**
- * The result of knownValue() for any other object: a document, or a value that cannot be stored.
+ * The result of bsonValueOfObject() for any other object: a document, or a value that cannot be
+ * stored.
  */
-export const notKnown = Symbol("not a BSON value");
+export const notBsonValue = Symbol("not a BSON value");
 
 /**
  * Returns an object's built-in tag, such as "Date". Unlike instanceof, this works across realms.
  */
-export function tagOf(value: object): string {
+export function builtInTagOf(value: object): string {
   return Object.prototype.toString.call(value).slice("[object ".length, -1);
 }
 
 /**
- * Returns the BsonValue or plain value that an object represents, or `notKnown`. Returns undefined
- * if the class is known but the value is invalid.
+ * Returns the BsonValue or plain value that an object represents, or `notBsonValue`. Returns
+ * undefined if the class is known but the value is invalid.
  */
-export function knownValue(value: object): unknown {
+export function bsonValueOfObject(value: object): unknown {
   if (value instanceof BsonObjectId || value instanceof BsonDecimal128) return value;
-  const tag = tagOf(value);
+  const tag = builtInTagOf(value);
   if (tag === "Date") {
     const ms = (value as Date).getTime();
     return Number.isNaN(ms) ? undefined : new BsonDate(ms);
@@ -50,8 +51,8 @@ export function knownValue(value: object): unknown {
   if (tag === "RegExp") return regexOf(value as RegExp);
   if (classes.some((each) => value instanceof each)) return value;
   const type: unknown = Reflect.get(value, "_bsontype");
-  if (typeof type !== "string") return notKnown;
-  return foreign[type]?.(value as Foreign);
+  if (typeof type !== "string") return notBsonValue;
+  return bsonPackageConverters[type]?.(value as BsonPackageValue);
 }
 
 const classes = [
@@ -76,7 +77,7 @@ function regexOf({ source, flags }: RegExp): BsonRegex | undefined {
 }
 
 /** The members of the `bson` package's classes that this file reads. */
-interface Foreign {
+interface BsonPackageValue {
   readonly id: Uint8Array;
   readonly bytes: Uint8Array;
   readonly value: unknown;
@@ -95,7 +96,7 @@ interface Foreign {
   readonly fields: object | undefined;
 }
 
-const foreign: Readonly<Record<string, (value: Foreign) => unknown>> = {
+const bsonPackageConverters: Readonly<Record<string, (value: BsonPackageValue) => unknown>> = {
   ObjectId: ({ id }) => new ObjectId(Buffer.from(id).toString("hex")),
   // Versions of `bson` before 5 use this spelling.
   ObjectID: ({ id }) => new ObjectId(Buffer.from(id).toString("hex")),

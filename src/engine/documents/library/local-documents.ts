@@ -4,19 +4,19 @@
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ChangeFeed, DocumentCursor, MaybePromise, WatchRequest } from "../documents-api.ts";
-import { atOnce } from "../soon.ts";
+import { expectSync } from "../soon.ts";
 import type {
   BucketCall,
-  CallName,
+  BucketCallName,
   ChangeBatch,
   DocumentBatch,
   DocumentScope,
   DocumentSource,
-  ReadingCall,
+  BucketCursorCall,
 } from "./document-source.ts";
-import type { DocumentsInUse } from "./documents-in-use.ts";
-import { encodeChange, openCursor, runCall } from "./run-call.ts";
-import type { CallTarget } from "./run-call.ts";
+import type { BucketCallGuard } from "./documents-in-use.ts";
+import { encodeChange, openCursor, runBucketCall } from "./run-call.ts";
+import type { BucketCallTarget } from "./run-call.ts";
 
 /** The limits on the size of one batch. */
 const BATCH_DOCUMENTS = 1_000;
@@ -25,10 +25,10 @@ const BATCH_CHANGES = 100;
 /** The timeout of one poll for changes, after which the poll is repeated. */
 const WAIT_MS = 60_000;
 
-export interface LocalDocumentsParts extends CallTarget {
-  readonly use: DocumentsInUse;
+export interface LocalDocumentsParts extends BucketCallTarget {
+  readonly use: BucketCallGuard;
   /** Returns true if the call writes, and so is subject to the log's backpressure. */
-  readonly writes: (call: BucketCall<CallName> | ReadingCall) => boolean;
+  readonly writes: (call: BucketCall<BucketCallName> | BucketCursorCall) => boolean;
 }
 
 export class LocalDocuments implements DocumentSource {
@@ -38,7 +38,7 @@ export class LocalDocuments implements DocumentSource {
     this.#parts = parts;
   }
 
-  async call(call: BucketCall<CallName>): Promise<Buffer | undefined> {
+  async call(call: BucketCall<BucketCallName>): Promise<Buffer | undefined> {
     const { context, use } = this.#parts;
     const refused = use.refusal();
     if (refused !== undefined) return refused;
@@ -46,7 +46,7 @@ export class LocalDocuments implements DocumentSource {
     if (room !== undefined) await room;
     checkNamespace(this.#parts);
     try {
-      const answer = await runCall(this.#parts, call);
+      const answer = await runBucketCall(this.#parts, call);
       await context.settled();
       return answer;
     } catch (error) {
@@ -55,7 +55,7 @@ export class LocalDocuments implements DocumentSource {
     }
   }
 
-  async *read(call: ReadingCall): AsyncGenerator<DocumentBatch, undefined> {
+  async *read(call: BucketCursorCall): AsyncGenerator<DocumentBatch, undefined> {
     const { context, use } = this.#parts;
     await use.refusal();
     if (this.#parts.writes(call)) await context.room();
@@ -141,19 +141,19 @@ class ChangeReader implements AsyncIterator<ChangeBatch, undefined> {
 
 /** Runs bucket calls synchronously in a running transaction. */
 export class DocumentsInTransaction implements DocumentScope {
-  readonly #target: CallTarget;
+  readonly #target: BucketCallTarget;
   readonly #tx: Transaction;
 
-  constructor(target: CallTarget, tx: Transaction) {
+  constructor(target: BucketCallTarget, tx: Transaction) {
     this.#target = target;
     this.#tx = tx;
   }
 
-  call(call: BucketCall<CallName>): Buffer | undefined {
-    return this.#within(() => runCall(this.#target, call));
+  call(call: BucketCall<BucketCallName>): Buffer | undefined {
+    return this.#within(() => runBucketCall(this.#target, call));
   }
 
-  *read(call: ReadingCall): Generator<DocumentBatch, undefined> {
+  *read(call: BucketCursorCall): Generator<DocumentBatch, undefined> {
     const cursor = this.#within(() => openCursor(this.#target, call));
     try {
       while (!cursor.isExhausted) {
@@ -167,7 +167,7 @@ export class DocumentsInTransaction implements DocumentScope {
   }
 
   #within<T>(run: () => MaybePromise<T>): T {
-    return this.#target.context.within(this.#tx, () => atOnce(run()));
+    return this.#target.context.within(this.#tx, () => expectSync(run()));
   }
 }
 
@@ -175,6 +175,6 @@ export class DocumentsInTransaction implements DocumentScope {
  * Throws NOT_FOUND if the call's namespace does not exist. Without this check, a write would create
  * it.
  */
-function checkNamespace({ context }: CallTarget): void {
+function checkNamespace({ context }: BucketCallTarget): void {
   void context.namespace;
 }

@@ -7,7 +7,7 @@ import type { Stored } from "./document-types.ts";
  */
 export type Projected<T, P> = string extends keyof T | keyof P
   ? Stored<T>
-  : [With<P, "vague">] extends [never]
+  : [PathsWithEffect<P, "vague">] extends [never]
     ? T extends unknown
       ? Flat<Kept<Stored<T>, P> & Added<P>>
       : never
@@ -42,26 +42,30 @@ type OtherEffect<V> = V extends number | true
           : "compute";
 
 /** The paths of `P` whose effect is one of `Wanted`. */
-type With<P, Wanted> = {
+type PathsWithEffect<P, Wanted> = {
   [Path in keyof P]-?: Effect<P[Path]> extends Wanted ? Path : never;
 }[keyof P] &
   string;
 
 type Kept<D, P> =
   IsInclusion<P> extends true
-    ? PickPaths<D, Exclude<"_id", With<P, "exclude" | "compute">> | With<P, "include" | "slice">> &
-        Partial<PickPaths<D, With<P, "element">>>
-    : OmitPaths<D, With<P, "exclude" | "meta">>;
+    ? PickPaths<
+        D,
+        | Exclude<"_id", PathsWithEffect<P, "exclude" | "compute">>
+        | PathsWithEffect<P, "include" | "slice">
+      > &
+        Partial<PickPaths<D, PathsWithEffect<P, "element">>>
+    : OmitPaths<D, PathsWithEffect<P, "exclude" | "meta">>;
 
 /** `_id: 1` makes an inclusion only if no other field is excluded. */
-type IsInclusion<P> = [Exclude<With<P, "exclude">, "_id">] extends [never]
-  ? [With<P, "include" | "compute" | "element">] extends [never]
+type IsInclusion<P> = [Exclude<PathsWithEffect<P, "exclude">, "_id">] extends [never]
+  ? [PathsWithEffect<P, "include" | "compute" | "element">] extends [never]
     ? false
     : true
   : false;
 
-type Added<P> = { [Path in With<P, "compute"> as Head<Path>]: unknown } & {
-  [Path in With<P, "meta">]: number;
+type Added<P> = { [Path in PathsWithEffect<P, "compute"> as Head<Path>]: unknown } & {
+  [Path in PathsWithEffect<P, "meta">]: number;
 };
 
 type Head<Path> = Path extends `${infer Name}.${string}` ? Name : Path;

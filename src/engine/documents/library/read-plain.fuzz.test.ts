@@ -4,16 +4,16 @@ import * as fc from "fast-check";
 import { bsonDocuments } from "../../../../test/support/bson-values.ts";
 import { checkDocument } from "../../../bson/read.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { readPlain } from "./read-plain.ts";
+import { readPlainObject } from "./read-plain.ts";
 import { encodeArguments } from "./write-plain.ts";
 
-test("the result of readPlain() can always be encoded again", () => {
+test("the result of readPlainObject() can always be encoded again", () => {
   fc.assert(
     fc.property(bsonDocuments(3), (document) => {
-      const plain = readPlain(encodeDocument(document));
+      const plain = readPlainObject(encodeDocument(document));
       const again = encodeArguments("f()", plain);
       assert.equal(checkDocument(again), again.length);
-      assert.deepEqual(readPlain(again), plain);
+      assert.deepEqual(readPlainObject(again), plain);
     }),
   );
 });
@@ -41,10 +41,10 @@ const { value: values } = fc.letrec<{ readonly value: unknown }>((tie) => ({
   ),
 }));
 
-test("readPlain() gives the same values that were written", () => {
+test("readPlainObject() gives the same values that were written", () => {
   fc.assert(
     fc.property(values, (value) => {
-      assert.deepEqual(readPlain(encodeArguments("f()", { value })), { value });
+      assert.deepEqual(readPlainObject(encodeArguments("f()", { value })), { value });
     }),
     { numRuns: 500 },
   );

@@ -17,7 +17,7 @@ import type { BsonValue } from "../../../bson/types.ts";
 import { Decimal128, ObjectId } from "./values.ts";
 
 /** Decodes the document at offset `at`, which must be valid BSON. */
-export function readPlain(bytes: Buffer, at = 0): Record<string, unknown> {
+export function readPlainObject(bytes: Buffer, at = 0): Record<string, unknown> {
   const fields: Record<string, unknown> = {};
   const elements = new Elements(bytes, at);
   while (elements.next()) {
@@ -46,12 +46,12 @@ function nameOf(elements: Elements): string {
   for (let at = nameAt; at < nameEnd; at++) sum = (sum * 31 + (bytes[at] as number)) | 0;
   const place = sum & (NAMES_KEPT - 1);
   const known = names[place] as string;
-  if (isAscii(known, { bytes, at: nameAt, length })) return known;
+  if (equalsAscii(known, { bytes, at: nameAt, length })) return known;
   return (names[place] = elements.name);
 }
 
 /** Returns true if the text is ASCII and equals these bytes. */
-function isAscii(
+function equalsAscii(
   text: string,
   { bytes, at, length }: { readonly bytes: Buffer; readonly at: number; readonly length: number },
 ): boolean {
@@ -86,7 +86,7 @@ function plainValue(raw: RawValue): unknown {
     case bsonTypes.double:
       return bytes.readDoubleLE(at);
     case bsonTypes.document:
-      return readPlain(bytes, at);
+      return readPlainObject(bytes, at);
     case bsonTypes.array:
       return plainArray(bytes, at);
     case bsonTypes.date:

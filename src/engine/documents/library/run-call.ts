@@ -19,46 +19,46 @@ import type {
   UpdateResult,
 } from "../documents-api.ts";
 import type { Documents } from "../documents.ts";
-import { afterwards } from "../soon.ts";
-import { CallArguments } from "./call-arguments.ts";
-import type { BucketCall, CallName, ReadingCall } from "./document-source.ts";
+import { andThen } from "../soon.ts";
+import { BucketCallArguments } from "./call-arguments.ts";
+import type { BucketCall, BucketCallName, BucketCursorCall } from "./document-source.ts";
 import { searchVectorsCall, withVectorDefaults } from "./vector-call.ts";
 
 /** The document service and the session context in which a call runs. */
-export interface CallTarget {
+export interface BucketCallTarget {
   readonly documents: Documents;
   readonly context: CallContext;
 }
 
-interface Running extends CallTarget {
+interface RunningCall extends BucketCallTarget {
   readonly bucket: string;
-  readonly args: CallArguments;
+  readonly args: BucketCallArguments;
   /** The encoded arguments. */
   readonly bytes: Buffer;
 }
 
-type Run = (call: Running) => MaybePromise<Buffer | undefined>;
+type Run = (call: RunningCall) => MaybePromise<Buffer | undefined>;
 
 const nothing: BsonDocument = new Map();
 
 /** Runs a call. The caller must wait for context.settled() before it passes on the reply. */
-export function runCall(
-  target: CallTarget,
-  call: BucketCall<CallName>,
+export function runBucketCall(
+  target: BucketCallTarget,
+  call: BucketCall<BucketCallName>,
 ): MaybePromise<Buffer | undefined> {
   const { bucket, operation, args: bytes } = call;
   const { documents, context } = target;
-  const args = CallArguments.read(operation, bytes);
+  const args = BucketCallArguments.read(operation, bytes);
   return calls[operation]({ documents, context, bucket, args, bytes });
 }
 
-const calls: Readonly<Record<CallName, Run>> = {
+const calls: Readonly<Record<BucketCallName, Run>> = {
   insert,
   insertMany: insert,
   findOne: (call) => {
     const { documents, context } = call;
-    return afterwards(documents.find(context, findRequest(call, 1)), (cursor) => {
-      return afterwards(cursor.next(1, 0), ([document]) => {
+    return andThen(documents.find(context, findRequest(call, 1)), (cursor) => {
+      return andThen(cursor.next(1, 0), ([document]) => {
         cursor.close();
         return document;
       });
@@ -66,12 +66,12 @@ const calls: Readonly<Record<CallName, Run>> = {
   },
   count: (call) => {
     const { documents, context } = call;
-    return afterwards(documents.count(context, findRequest(call)), (count) => answer({ count }));
+    return andThen(documents.count(context, findRequest(call)), (count) => encodeReply({ count }));
   },
   distinct: (call) => {
     const { documents, context } = call;
     const request = { ...findRequest(call), path: call.args.text("field") ?? "" };
-    return afterwards(documents.distinct(context, request), (values) => answer({ values }));
+    return andThen(documents.distinct(context, request), (values) => encodeReply({ values }));
   },
   updateOne: (call) => update(call, { change: "update", isMulti: false }),
   updateMany: (call) => update(call, { change: "update", isMulti: true }),
@@ -100,25 +100,25 @@ const calls: Readonly<Record<CallName, Run>> = {
       others: withVectorDefaults(key, searchOptionsIn(args.document("options"))),
     };
     const created = documents.createIndexes(context, bucket, [index]);
-    return afterwards(created, () => answer({ name }));
+    return andThen(created, () => encodeReply({ name }));
   },
   listIndexes: ({ documents, context, bucket }) => {
     const isThere = documents.findBucket(context, bucket) !== undefined;
     const indexes = isThere ? documents.listIndexes(context, bucket).map(indexDocument) : [];
-    return answer({ indexes });
+    return encodeReply({ indexes });
   },
   dropIndex: ({ documents, context, bucket, args }) => {
     documents.dropIndexes(context, bucket, args.textOrDocument("index") ?? nothing);
     return undefined;
   },
   drop: ({ documents, context, bucket }) => {
-    return answer({ existed: documents.dropBucket(context, bucket) });
+    return encodeReply({ existed: documents.dropBucket(context, bucket) });
   },
 };
 
-export const callNames = Object.keys(calls) as readonly CallName[];
+export const bucketCallNames = Object.keys(calls) as readonly BucketCallName[];
 
-function answer(fields: Readonly<Record<string, BsonValue>>): Buffer {
+function encodeReply(fields: Readonly<Record<string, BsonValue>>): Buffer {
   return encodeDocument(new Map(Object.entries(fields)));
 }
 
@@ -143,9 +143,9 @@ function notDocuments(): CronosError {
   return new CronosError("INVALID_ARGUMENT", "Invalid bucket.insert() documents: expected objects");
 }
 
-type Asked = Pick<Running, "bucket" | "args">;
+type CallInput = Pick<RunningCall, "bucket" | "args">;
 
-function bucketRequest({ bucket, args }: Asked): BucketRequest {
+function bucketRequest({ bucket, args }: CallInput): BucketRequest {
   const { options } = args;
   return {
     bucket,
@@ -160,7 +160,7 @@ function bucketRequest({ bucket, args }: Asked): BucketRequest {
  * This repeats the fields of bucketRequest(), because spreading them would take a third of the time
  * of a short query.
  */
-function findRequest({ bucket, args }: Asked, limit?: number): FindRequest {
+function findRequest({ bucket, args }: CallInput, limit?: number): FindRequest {
   const { options } = args;
   return {
     bucket,
@@ -176,13 +176,13 @@ function findRequest({ bucket, args }: Asked, limit?: number): FindRequest {
   };
 }
 
-function insert({ documents, context, bucket, bytes }: Running): MaybePromise<Buffer> {
+function insert({ documents, context, bucket, bytes }: RunningCall): MaybePromise<Buffer> {
   const request = { bucket, documents: documentsIn(bytes), isAtomic: true };
-  return afterwards(documents.insert(context, request), ({ ids }) => answer({ ids }));
+  return andThen(documents.insert(context, request), ({ ids }) => encodeReply({ ids }));
 }
 
 function update(
-  { documents, context, bucket, args }: Running,
+  { documents, context, bucket, args }: RunningCall,
   { change, isMulti }: { readonly change: string; readonly isMulti: boolean },
 ): MaybePromise<Buffer> {
   const { options } = args;
@@ -199,24 +199,27 @@ function update(
     hint: options.textOrDocument("hint"),
     maxTimeMs: options.amount("maxTimeMs"),
   };
-  return afterwards(documents.update(context, request), outcomeOf);
+  return andThen(documents.update(context, request), outcomeOf);
 }
 
 function outcomeOf({ matched, modified, upsertedId }: UpdateResult): Buffer {
-  return answer({ matched, modified, ...(upsertedId === undefined ? {} : { upsertedId }) });
+  return encodeReply({ matched, modified, ...(upsertedId === undefined ? {} : { upsertedId }) });
 }
 
-function remove({ documents, context, ...call }: Running, isMulti: boolean): MaybePromise<Buffer> {
+function remove(
+  { documents, context, ...call }: RunningCall,
+  isMulti: boolean,
+): MaybePromise<Buffer> {
   const filter = call.args.document("filter") ?? nothing;
   const request = { ...bucketRequest(call), filter, isMulti };
-  return afterwards(documents.delete(context, request), ({ deletedIds }) => {
-    return answer({ deleted: deletedIds.length });
+  return andThen(documents.delete(context, request), ({ deletedIds }) => {
+    return encodeReply({ deleted: deletedIds.length });
   });
 }
 
 function findAndModify(
-  { documents, context, ...call }: Running,
-  change: ReturnType<CallArguments["change"]> | undefined,
+  { documents, context, ...call }: RunningCall,
+  change: ReturnType<BucketCallArguments["change"]> | undefined,
 ): MaybePromise<Buffer | undefined> {
   const { options } = call.args;
   const request = {
@@ -229,7 +232,7 @@ function findAndModify(
     arrayFilters: options.array("arrayFilters"),
     returnsNew: options.text("returnDocument") === "after",
   };
-  return afterwards(documents.findAndModify(context, request), ({ document }) => document);
+  return andThen(documents.findAndModify(context, request), ({ document }) => document);
 }
 
 const searchOptions =
@@ -261,10 +264,13 @@ function indexDocument(index: IndexInfo): BsonDocument {
 }
 
 /** Opens the cursor of a find or aggregate call. */
-export function openCursor(target: CallTarget, call: ReadingCall): MaybePromise<DocumentCursor> {
+export function openCursor(
+  target: BucketCallTarget,
+  call: BucketCursorCall,
+): MaybePromise<DocumentCursor> {
   const { documents, context } = target;
   const { bucket, operation } = call;
-  const args = CallArguments.read(operation, call.args);
+  const args = BucketCallArguments.read(operation, call.args);
   if (operation === "find") return documents.find(context, findRequest({ bucket, args }));
   const pipeline = args.array("pipeline") ?? [];
   return documents.aggregate(context, { ...bucketRequest({ bucket, args }), pipeline });

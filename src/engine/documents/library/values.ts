@@ -15,7 +15,7 @@ const DECIMAL_BYTES = 16;
 export class ObjectId extends BsonObjectId {
   /** Throws INVALID_ARGUMENT unless `hex` is 24 hexadecimal digits. */
   constructor(hex: string) {
-    super(hexPattern.test(hex) ? hex : smallDigits(hex));
+    super(hexPattern.test(hex) ? hex : normalizeHex(hex));
   }
 
   /** Compares with an ObjectId of this package or the `bson` package, or with a hex string. */
@@ -46,7 +46,7 @@ export class ObjectId extends BsonObjectId {
   }
 }
 
-function smallDigits(given: unknown): string {
+function normalizeHex(given: unknown): string {
   const hex = typeof given === "string" ? given.toLowerCase() : "";
   if (hexPattern.test(hex)) return hex;
   throw invalidArgument("ObjectId", given, "24 hexadecimal digits");

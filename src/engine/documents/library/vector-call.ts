@@ -9,14 +9,14 @@ import { vectorOfValue } from "../../../mql/vector-value.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type { BucketRequest, MaybePromise } from "../documents-api.ts";
 import type { Documents } from "../documents.ts";
-import { afterwards } from "../soon.ts";
-import type { CallArguments } from "./call-arguments.ts";
+import { andThen } from "../soon.ts";
+import type { BucketCallArguments } from "./call-arguments.ts";
 
 const LIMIT = 10;
 
 export function searchVectorsCall(
   { documents, context }: { readonly documents: Documents; readonly context: CallContext },
-  args: CallArguments,
+  args: BucketCallArguments,
   request: BucketRequest,
 ): MaybePromise<Buffer> {
   const { options } = args;
@@ -39,7 +39,7 @@ export function searchVectorsCall(
     filter: options.document("filter"),
     projection: options.document("projection"),
   });
-  return afterwards(found, (matches) => {
+  return andThen(found, (matches) => {
     const rows = matches.map(({ score, document }) =>
       written((writer) => {
         writer.field("score", doubleOf(score));

@@ -13,7 +13,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { DEPTH_MAX } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { BsonWriter } from "../../../bson/write.ts";
-import { knownValue, notKnown, tagOf } from "./known-values.ts";
+import { bsonValueOfObject, notBsonValue, builtInTagOf } from "./known-values.ts";
 
 /** The arguments and argument fields that contain conditions. */
 const conditions: ReadonlySet<string> = new Set([
@@ -105,9 +105,9 @@ class ArgumentsWriter {
   }
 
   #special(name: string, value: object): void {
-    const known = knownValue(value);
+    const known = bsonValueOfObject(value);
     if (known === value) this.#writer.field(name, known as BsonValue);
-    else if (known === notKnown) this.#nested(name, value, tagOf(value));
+    else if (known === notBsonValue) this.#nested(name, value, builtInTagOf(value));
     else if (known === undefined) throw this.#badObject(name, value);
     else if (isBson(known)) this.#writer.field(name, known);
     else this.#value(name, known);
@@ -173,21 +173,21 @@ class ArgumentsWriter {
    * undefined.
    */
   #refusal(name: string | undefined, value: unknown, expected: string): CronosError {
-    return invalidArgument(this.#place(name), value, expected);
+    return invalidArgument(this.#pathOf(name), value, expected);
   }
 
   /**
    * Returns an error that names the object's class, because its JSON form would be uninformative.
    */
   #badObject(name: string | undefined, value: object): CronosError {
-    const place = this.#place(name);
-    const kind = tagOf(value) === "Date" ? "an invalid Date" : `a ${tagOf(value)}`;
+    const place = this.#pathOf(name);
+    const kind = builtInTagOf(value) === "Date" ? "an invalid Date" : `a ${builtInTagOf(value)}`;
     return new CronosError("INVALID_ARGUMENT", `Invalid ${place} (${kind}): expected ${storable}`, {
       details: { field: place, value, expected: storable },
     });
   }
 
-  #place(name: string | undefined): string {
+  #pathOf(name: string | undefined): string {
     const names = name === undefined ? this.#names : [...this.#names, name];
     const path = names.map((each, level) => {
       if (Array.isArray(this.#open[level])) return `[${each}]`;

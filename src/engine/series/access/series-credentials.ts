@@ -35,9 +35,11 @@ export function seriesCredentials(
   const [, scheme = "", rest = ""] = /^(Basic|Token|Bearer) +(\S.*?) *$/i.exec(header) ?? [];
   switch (scheme.toLowerCase()) {
     case "basic":
-      return withColon(Buffer.from(rest, "base64").toString("latin1")) ?? { kind: "none" };
+      return (
+        parseNameAndPassword(Buffer.from(rest, "base64").toString("latin1")) ?? { kind: "none" }
+      );
     case "token":
-      return withColon(rest) ?? { kind: "key", key: rest };
+      return parseNameAndPassword(rest) ?? { kind: "key", key: rest };
     case "bearer":
       return { kind: "key", key: rest };
     default:
@@ -45,7 +47,7 @@ export function seriesCredentials(
   }
 }
 
-function withColon(text: string): SeriesCredentials | undefined {
+function parseNameAndPassword(text: string): SeriesCredentials | undefined {
   const colon = text.indexOf(":");
   if (colon < 0) return undefined;
   return { kind: "password", name: text.slice(0, colon), password: text.slice(colon + 1) };

@@ -1,7 +1,7 @@
 /**
  * API keys of databases of time series. A key reads or writes one database, or the measurements in
  * it whose names match a pattern. The key is shown once, when it is created; only its hash is
- * stored (ApiKeyContent). A dropped key is denied from the next request on.
+ * stored (StoredApiKey). A dropped key is denied from the next request on.
  */
 import { isError } from "../../../base/any-realm.ts";
 import { sha256 } from "../../../base/sha256.ts";
@@ -10,11 +10,11 @@ import type { Definitions } from "../../../models/series/catalog/definitions.ts"
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type { ApiKeyContent } from "../state/definition-contents.ts";
+import type { StoredApiKey } from "../state/definition-contents.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 
 /** The prefix of every key, which makes a leaked key recognizable. */
-const KEY_MARK = "cronos_";
+const KEY_PREFIX = "cronos_";
 const SECRET_BYTES = 32;
 
 export interface NewApiKey {
@@ -41,7 +41,7 @@ export interface MeasurementPattern {
 }
 
 /** A stored API key that matches the secret that a client sent. */
-export interface ShownKey {
+export interface VerifiedApiKey {
   readonly name: string;
   readonly databaseId: number;
   readonly access: "READ" | "WRITE";
@@ -50,16 +50,16 @@ export interface ShownKey {
   isValid(): boolean;
 }
 
-export class SeriesKeys {
+export class SeriesApiKeys {
   readonly #shard: Shard;
   readonly #random: Random;
   readonly #catalog: SeriesModels["catalog"];
-  readonly #keys: Definitions<ApiKeyContent>;
+  readonly #keys: Definitions<StoredApiKey>;
   /**
    * A cache of the keys by hash. It is valid while `#version` equals the version of the
    * definitions.
    */
-  #known = new Map<string, ShownKey>();
+  #known = new Map<string, VerifiedApiKey>();
   #version = -1;
   readonly #listeners = new Set<() => void>();
 
@@ -81,13 +81,13 @@ export class SeriesKeys {
   async create({ name, database, access, pattern }: NewApiKey): Promise<string> {
     if (pattern !== undefined) measurementPattern(pattern);
     const secret = Buffer.from(this.#random.bytes(SECRET_BYTES)).toString("base64url");
-    const key = `${KEY_MARK}${secret}`;
+    const key = `${KEY_PREFIX}${secret}`;
     await this.#shard.execute((tx) => {
       const { id } = this.#catalog.needDatabase(database);
       if (this.#keys.get(id, name) !== undefined) {
         throw seriesError("ALREADY_EXISTS", `api key already exists: ${name}`);
       }
-      const content: ApiKeyContent = {
+      const content: StoredApiKey = {
         access,
         ...(pattern === undefined ? {} : { pattern }),
         hash: hashOf(key),
@@ -123,7 +123,7 @@ export class SeriesKeys {
   }
 
   /** Returns the stored key for a secret, or undefined if there is none. */
-  find(key: string): ShownKey | undefined {
+  find(key: string): VerifiedApiKey | undefined {
     if (this.#version !== this.#keys.version) this.#readAll();
     // The lookup uses the hash, so its timing reveals nothing about the secret.
     return this.#known.get(hashOf(key));

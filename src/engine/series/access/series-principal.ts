@@ -5,7 +5,7 @@
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
-import type { MeasurementPattern, ShownKey } from "./series-keys.ts";
+import type { MeasurementPattern, VerifiedApiKey } from "./series-keys.ts";
 import type { Account } from "../../auth/users.ts";
 
 export interface SeriesPrincipal {
@@ -19,7 +19,7 @@ export interface SeriesPrincipal {
   /** The user's account. It is absent for an API key, which can only read or write points. */
   readonly account?: Account;
   /** The API key. It is absent for a user. */
-  readonly key?: ShownKey;
+  readonly key?: VerifiedApiKey;
   may(privilege: "READ" | "WRITE", database: SeriesDatabase): boolean;
   /** The measurements that the principal may access, or undefined for all measurements. */
   readonly pattern: MeasurementPattern | undefined;
@@ -51,7 +51,7 @@ function newPrincipal(account: Account): SeriesPrincipal {
   };
 }
 
-export function keyPrincipal(key: ShownKey): SeriesPrincipal {
+export function keyPrincipal(key: VerifiedApiKey): SeriesPrincipal {
   return {
     id: `key ${key.databaseId} ${key.name}`,
     label: `api key ${key.name}`,

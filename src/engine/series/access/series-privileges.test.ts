@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { measurementsRead, requirementsOf } from "./series-privileges.ts";
+import { measurementsRead, requiredPrivileges } from "./series-privileges.ts";
 
 function needs(text: string): string {
   const [statement] = parseQuery(text);
   assert.ok(statement !== undefined);
-  return requirementsOf(statement)
+  return requiredPrivileges(statement)
     .map((each) => (each === "admin" ? each : `${each.privilege} ${each.database}`.trim()))
     .join(", ");
 }
 
-test("requirementsOf returns the privileges that InfluxDB 1.x requires", () => {
+test("requiredPrivileges returns the privileges that InfluxDB 1.x requires", () => {
   const cases: readonly (readonly [string, string])[] = [
     ["SHOW DATABASES", ""],
     ["SELECT v FROM m", "READ"],
@@ -43,7 +43,7 @@ test("requirementsOf returns the privileges that InfluxDB 1.x requires", () => {
   for (const [text, expected] of cases) assert.equal(needs(text), expected, text);
 });
 
-test("requirementsOf: a continuous query needs access to its sources and its target", () => {
+test("requiredPrivileges: a continuous query needs access to its sources and its target", () => {
   const query = (into: string, from: string): string => {
     const select = `SELECT mean(v) INTO ${into} FROM ${from} GROUP BY time(1m)`;
     return needs(`CREATE CONTINUOUS QUERY c ON h BEGIN ${select} END`);

@@ -7,20 +7,20 @@ import { unreachable } from "../../../base/assert.ts";
 import type { Measurement, SelectStatement, Source, Statement } from "../../../influxql/ast.ts";
 
 /** Either "admin", or a privilege on a database. The database "" means the request's database. */
-export type Requirement =
+export type RequiredPrivilege =
   | "admin"
   | { readonly privilege: "READ" | "WRITE"; readonly database: string };
 
 /** Returns the privileges that a statement needs, in the order in which they are checked. */
-export function requirementsOf(statement: Statement): readonly Requirement[] {
+export function requiredPrivileges(statement: Statement): readonly RequiredPrivilege[] {
   switch (statement.kind) {
     case "select":
-      return ofSelect(statement, "");
+      return selectPrivileges(statement, "");
     case "explain":
-      return ofSelect(statement.select, "");
+      return selectPrivileges(statement.select, "");
     case "create continuous query": {
       const { database, select } = statement;
-      return [read(database), ...ofSelect(select, database)];
+      return [read(database), ...selectPrivileges(select, database)];
     }
     case "delete":
     case "drop series":
@@ -62,7 +62,7 @@ export function databasesOf(
   given: string,
 ): readonly string[] | undefined {
   const databases = new Set(given === "" ? [] : [given]);
-  for (const requirement of statements.flatMap(requirementsOf)) {
+  for (const requirement of statements.flatMap(requiredPrivileges)) {
     if (requirement === "admin") return undefined;
     if (requirement.database !== "") databases.add(requirement.database);
   }
@@ -95,7 +95,10 @@ export function measurementsRead(statement: Statement): readonly Measurement[] |
   }
 }
 
-function ofSelect({ sources, into }: SelectStatement, database: string): readonly Requirement[] {
+function selectPrivileges(
+  { sources, into }: SelectStatement,
+  database: string,
+): readonly RequiredPrivilege[] {
   const or = (named: string): string => (named === "" ? database : named);
   const reads = sources.flatMap(measurementsIn).map((source) => read(or(source.database)));
   return into === undefined ? reads : [...reads, write(or(into.database))];
@@ -115,10 +118,10 @@ function measurementsIn(source: Source): readonly Measurement[] {
   }
 }
 
-function read(database: string): Requirement {
+function read(database: string): RequiredPrivilege {
   return { privilege: "READ", database };
 }
 
-function write(database: string): Requirement {
+function write(database: string): RequiredPrivilege {
   return { privilege: "WRITE", database };
 }

@@ -22,7 +22,7 @@ import type { SuppliedPassword } from "../../auth/rules.ts";
 import { defaultUser } from "../../auth/users.ts";
 import type { Users } from "../../auth/users.ts";
 
-const noRights: SeriesPermissions = Object.freeze({ isAdmin: false, databases: {} });
+const noPermissions: SeriesPermissions = Object.freeze({ isAdmin: false, databases: {} });
 
 export interface Grant {
   readonly user: string;
@@ -53,7 +53,7 @@ export class SeriesUsers {
   grants(user: string): readonly (readonly [database: string, privilege: string])[] {
     const state = this.#users.find(toBinaryString(user))?.access.state;
     if (state === undefined) throw userNotFound();
-    const { databases } = state.series ?? noRights;
+    const { databases } = state.series ?? noPermissions;
     return this.#catalog.databases
       .flatMap(({ id, name }) => {
         const privilege = databases[id];
@@ -77,7 +77,12 @@ export class SeriesUsers {
     const change = (before: AccessState | undefined): AccessState => {
       if (name === "") throw seriesError("INVALID_ARGUMENT", "username required");
       if (before === undefined) {
-        return { ...newUserState, isOn: true, passwords: [hash], series: { ...noRights, isAdmin } };
+        return {
+          ...newUserState,
+          isOn: true,
+          passwords: [hash],
+          series: { ...noPermissions, isAdmin },
+        };
       }
       if (before.series?.isAdmin === isAdmin && before.passwords.includes(hash)) return before;
       throw seriesError("ALREADY_EXISTS", "user already exists");
@@ -112,7 +117,7 @@ export class SeriesUsers {
   grant({ user, database, privilege }: Grant): Promise<void> {
     return this.#change(user, (before) => {
       const { id } = this.#catalog.needDatabase(database);
-      return withRights(before, ({ isAdmin, databases }) => {
+      return withPermissions(before, ({ isAdmin, databases }) => {
         return { isAdmin, databases: { ...databases, [id]: privilege } };
       });
     });
@@ -122,7 +127,7 @@ export class SeriesUsers {
   revoke({ user, database, privilege }: Grant): Promise<void> {
     return this.#change(user, (before) => {
       const { id } = this.#catalog.needDatabase(database);
-      return withRights(before, ({ isAdmin, databases }) => {
+      return withPermissions(before, ({ isAdmin, databases }) => {
         const left = remaining(databases[id] ?? "NO PRIVILEGES", privilege);
         return { isAdmin, databases: { ...databases, [id]: left } };
       });
@@ -131,7 +136,7 @@ export class SeriesUsers {
 
   setAdmin(user: string, isAdmin: boolean): Promise<void> {
     return this.#change(user, (before) => {
-      return withRights(before, ({ databases }) => ({ isAdmin, databases }));
+      return withPermissions(before, ({ databases }) => ({ isAdmin, databases }));
     });
   }
 
@@ -148,11 +153,11 @@ export class SeriesUsers {
   }
 }
 
-function withRights(
+function withPermissions(
   state: AccessState,
   change: (before: SeriesPermissions) => SeriesPermissions,
 ): AccessState {
-  return { ...state, series: change(state.series ?? noRights) };
+  return { ...state, series: change(state.series ?? noPermissions) };
 }
 
 function remaining(
@@ -165,14 +170,14 @@ function remaining(
 }
 
 /** Returns true if the user has no permissions outside of time series. */
-export function isOfSeriesAlone(state: AccessState): boolean {
+export function isSeriesOnlyUser(state: AccessState): boolean {
   if (state.roles !== undefined) return false;
   return ruleSetsOf(state).every(({ commands }) => commands.every((rule) => rule.startsWith("-")));
 }
 
 /** Returns true if ACL SETUSER created the user or granted it commands. */
 function hasOtherRules(state: AccessState): boolean {
-  return state.series === undefined || !isOfSeriesAlone(state);
+  return state.series === undefined || !isSeriesOnlyUser(state);
 }
 
 function otherRules(remedy: string): Error {

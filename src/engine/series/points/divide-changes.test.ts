@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SlotMap } from "../../../cluster/slot-map.ts";
-import { deleteParts, deliveriesOf, removalLists } from "./divide-changes.ts";
+import { splitDeleteByShard, splitOutboxByShard, removalLists } from "./divide-changes.ts";
 
 const one = new SlotMap();
 const moving = one.towards(one.evenlyOver([0, 1]));
 const seriesIds = Uint32Array.of(1, 2, 3, 4);
 
-test("deliveriesOf() and deleteParts() send a moving series to both of its shards", () => {
+test("splitOutboxByShard() and splitDeleteByShard() send a moving series to both of its shards", () => {
   for (const [map, expected] of [
     [one, ["1,2,3,4"]],
     [moving, ["1,2,3,4", "1,3"]],
     [moving.settled(), ["2,4", "1,3"]],
   ] as const) {
-    const drops = deliveriesOf(
+    const drops = splitOutboxByShard(
       [["k", { kind: "drop", dropped: { policyIds: [1], seriesIds } }]],
       map,
     );
@@ -21,7 +21,7 @@ test("deliveriesOf() and deleteParts() send a moving series to both of its shard
       .flat()
       .map(([, entry]) => entry.kind === "drop" && String(entry.dropped.seriesIds));
     assert.deepEqual(dropped, expected);
-    const deletes = deleteParts({ policyId: 1, seriesIds, from: 0n, to: 1n }, map);
+    const deletes = splitDeleteByShard({ policyId: 1, seriesIds, from: 0n, to: 1n }, map);
     assert.deepEqual(
       deletes.map(([, part]) => String(part.seriesIds)),
       expected,

@@ -4,16 +4,19 @@ import { splitBatch } from "../../../models/series/lines/split-batch.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
 import type { PointsDelete } from "./point-store.ts";
-import type { SinglePoints } from "./point-views.ts";
+import type { IndividualPoints } from "./point-views.ts";
 import { seriesSlot } from "./point-calls.ts";
-import type { Delivery } from "./point-calls.ts";
+import type { OutboxDelivery } from "./point-calls.ts";
 
 /** The maximum number of points that one outbox entry removes. */
 const REMOVED_POINTS_MAX = 20_000;
 
 /** Splits outbox entries by shard, keeping their order. */
-export function deliveriesOf(entries: readonly Delivery[], map: SlotMap): Map<number, Delivery[]> {
-  const byShard = new Map<number, Delivery[]>();
+export function splitOutboxByShard(
+  entries: readonly OutboxDelivery[],
+  map: SlotMap,
+): Map<number, OutboxDelivery[]> {
+  const byShard = new Map<number, OutboxDelivery[]>();
   for (const [key, entry] of entries) {
     for (const [shard, part] of partsOf(entry, map)) {
       if (!byShard.has(shard)) byShard.set(shard, []);
@@ -32,13 +35,13 @@ function partsOf(entry: OutboxEntry, map: SlotMap): (readonly [number, OutboxEnt
     const { batch } = entry;
     const parts = map.isMoving
       ? map.shards.flatMap((shard) => {
-          return [...splitBatch(batch, (id) => (has(map, shard, id) ? shard : undefined))];
+          return [...splitBatch(batch, (id) => (storesSeries(map, shard, id) ? shard : undefined))];
         })
       : [...splitBatch(batch, (id) => map.ownerOf(seriesSlot(id)))];
     return parts.map(([shard, part]) => [shard, { kind: "points", batch: part }]);
   }
   return map.shards.flatMap((shard): (readonly [number, OutboxEntry])[] => {
-    const isOwn = (id: number): boolean => has(map, shard, id);
+    const isOwn = (id: number): boolean => storesSeries(map, shard, id);
     if (entry.kind === "drop") {
       const seriesIds = entry.dropped.seriesIds?.filter(isOwn);
       const dropped = { ...entry.dropped, seriesIds };
@@ -52,9 +55,12 @@ function partsOf(entry: OutboxEntry, map: SlotMap): (readonly [number, OutboxEnt
 }
 
 /** Splits a delete by shard, into plain data that can be sent to other processes. */
-export function deleteParts(what: PointsDelete, map: SlotMap): (readonly [number, PointsDelete])[] {
+export function splitDeleteByShard(
+  what: PointsDelete,
+  map: SlotMap,
+): (readonly [number, PointsDelete])[] {
   return map.shards.flatMap((shard) => {
-    const seriesIds = what.seriesIds.filter((id) => has(map, shard, id));
+    const seriesIds = what.seriesIds.filter((id) => storesSeries(map, shard, id));
     const where = what.where && {
       ...what.where,
       tags: new Map(Array.from(seriesIds, (id) => [id, what.where?.tags.get(id) ?? []])),
@@ -64,7 +70,7 @@ export function deleteParts(what: PointsDelete, map: SlotMap): (readonly [number
 }
 
 /** Groups the points to remove by time, in lists that each fit into one outbox entry. */
-export function* removalLists({ times, ...place }: SinglePoints): Generator<Removal[]> {
+export function* removalLists({ times, ...place }: IndividualPoints): Generator<Removal[]> {
   let byTime = new Map<bigint, number[]>();
   let count = 0;
   const take = (): Removal[] => {
@@ -83,7 +89,7 @@ export function* removalLists({ times, ...place }: SinglePoints): Generator<Remo
   if (count > 0) yield take();
 }
 
-function has(map: SlotMap, shard: number, seriesId: number): boolean {
+function storesSeries(map: SlotMap, shard: number, seriesId: number): boolean {
   const slot = seriesSlot(seriesId);
   return map.ownerOf(slot) === shard || map.sourceOf(slot) === shard;
 }

@@ -21,16 +21,16 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { SerialQueue } from "../../common/in-order.ts";
-import type { Delivery } from "./point-calls.ts";
+import type { OutboxDelivery } from "./point-calls.ts";
 
 const ROUND_BYTES = 512 * 1024;
 /** The backlog above which writers wait. Above `BYTES_MAX`, new points are rejected. */
-const ROOM_BYTES = 4 * 1024 * 1024;
+const BACKPRESSURE_BYTES = 4 * 1024 * 1024;
 const BYTES_MAX = 256 * 1024 * 1024;
 const RETRY_MS = 250;
 
 /** Sends entries to their shards, and resolves when they are durable there. */
-export type Deliver = (entries: readonly Delivery[], end: Key) => Promise<void>;
+export type DeliverOutboxEntries = (entries: readonly OutboxDelivery[], end: Key) => Promise<void>;
 
 interface Waiter {
   readonly key: Key;
@@ -41,7 +41,7 @@ interface Waiter {
 export class Outbox {
   readonly #shard: Shard;
   readonly #clock: Clock;
-  #deliver: Deliver | undefined;
+  #deliver: DeliverOutboxEntries | undefined;
   /** The size of each outbox row, in key order, including rows that are not durable yet. */
   readonly #sizes = new Map<Key, number>();
   #bytes = 0;
@@ -52,10 +52,10 @@ export class Outbox {
    * record.
    */
   #record: Key = "";
-  #place = 0;
+  #sequence = 0;
   #waiters: Waiter[] = [];
   /** Serializes delivery rounds and the jobs of inTurn(). */
-  readonly #turns = new SerialQueue();
+  readonly #serialQueue = new SerialQueue();
   #isPlanned = false;
   #closed: CronosError | undefined;
 
@@ -70,9 +70,9 @@ export class Outbox {
     return this.#sizes.size === 0;
   }
 
-  start(deliver: Deliver): void {
+  start(deliver: DeliverOutboxEntries): void {
     this.#deliver = deliver;
-    this.#plan();
+    this.#scheduleRound();
   }
 
   close(): void {
@@ -90,7 +90,7 @@ export class Outbox {
     for (const { resolve, reject } of this.#waiters.splice(0)) {
       (this.drained() ?? Promise.resolve()).then(resolve, reject);
     }
-    this.#plan();
+    this.#scheduleRound();
   }
 
   /**
@@ -105,18 +105,18 @@ export class Outbox {
       const record = outboxPrefix + keyU48(this.#shard.nextIndex);
       if (record !== this.#record) {
         this.#record = record;
-        this.#place = 0;
+        this.#sequence = 0;
       }
-      const key = record + keyU32(this.#place++);
+      const key = record + keyU32(this.#sequence++);
       const value = encodeEntry(entry);
       at.put(key, value);
       at.onApplied(() => this.#note(key, value.length));
-      at.onDurable(() => this.#plan());
+      at.onDurable(() => this.#scheduleRound());
     });
   }
 
   room(): Promise<void> | undefined {
-    return this.#bytes > ROOM_BYTES ? this.drained() : undefined;
+    return this.#bytes > BACKPRESSURE_BYTES ? this.drained() : undefined;
   }
 
   /**
@@ -135,7 +135,7 @@ export class Outbox {
    */
   async inTurn<T>(job: () => T | Promise<T>): Promise<T> {
     await this.drained();
-    return this.#turns.run(job);
+    return this.#serialQueue.run(job);
   }
 
   #note(key: Key, bytes: number): void {
@@ -144,11 +144,11 @@ export class Outbox {
     this.#last = key;
   }
 
-  #plan(): void {
+  #scheduleRound(): void {
     const deliver = this.#deliver;
     if (this.#isPlanned || this.isEmpty || deliver === undefined) return;
     this.#isPlanned = true;
-    void this.#turns.run(async () => {
+    void this.#serialQueue.run(async () => {
       this.#isPlanned = false;
       while (this.#closed === undefined) {
         try {
@@ -164,9 +164,9 @@ export class Outbox {
     });
   }
 
-  async #round(deliver: Deliver): Promise<void> {
+  async #round(deliver: DeliverOutboxEntries): Promise<void> {
     const shard = this.#shard;
-    const entries: Delivery[] = [];
+    const entries: OutboxDelivery[] = [];
     let bytes = 0;
     for (const key of this.#sizes.keys()) {
       const value = bytes < ROUND_BYTES ? shard.current.get(key) : undefined;
@@ -188,7 +188,7 @@ export class Outbox {
       this.#bytes -= this.#sizes.get(key) ?? 0;
       this.#sizes.delete(key);
     }
-    this.#plan();
+    this.#scheduleRound();
   }
 
   #reject(error: unknown): void {

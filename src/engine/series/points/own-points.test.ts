@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { asWithOne, hosts, ofHosts, START, sum } from "../../../../test/support/spread-series.ts";
-import { RETENTION_SOON_MS } from "../statements/retention-keeper.ts";
+import { RETENTION_FIRST_CHECK_MS } from "../statements/retention-keeper.ts";
 
 const WEEK = 7 * 86_400;
 
@@ -48,7 +48,7 @@ test("each shard removes its own points when they expire", async (t) => {
     assert.equal(sum(await series.stored()), hosts.length + 1);
     await series.all.time.advance(2_000);
     await series.ask("ALTER RETENTION POLICY short ON db DEFAULT");
-    await series.all.time.advance(RETENTION_SOON_MS);
+    await series.all.time.advance(RETENTION_FIRST_CHECK_MS);
     for (let steps = 0; steps < 10; steps++) await series.all.settle();
     return [...(await series.ask("SELECT v FROM m; SHOW SERIES")), sum(await series.stored())];
   });

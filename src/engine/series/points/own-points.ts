@@ -19,14 +19,19 @@ import type { SeriesStorage } from "../../../models/series/points/storage.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { EmptySeries, FieldCondition, PointsDelete, PointStore } from "./point-store.ts";
-import { answerOf, rangeOfTimes } from "./point-views.ts";
-import type { PointViews, SinglePoints } from "./point-views.ts";
+import type {
+  EmptySeriesRequest,
+  FieldCondition,
+  PointsDelete,
+  PointStore,
+} from "./point-store.ts";
+import { handlePointViewRequest, rangeOfTimes } from "./point-views.ts";
+import type { PointViews, IndividualPoints } from "./point-views.ts";
 
 /** The number of series that seriesIn() reads before it yields to the event loop. */
-const SERIES_PER_TURN = 256;
+const SERIES_PER_TICK = 256;
 
-export class OwnPoints implements PointStore {
+export class LocalPointStore implements PointStore {
   readonly isSpread = false;
   readonly #shard: Shard;
   readonly #storage: SeriesStorage;
@@ -65,9 +70,9 @@ export class OwnPoints implements PointStore {
   async seriesIn(at: WindowPlace): Promise<Uint32Array> {
     const ids: number[] = [];
     for (let from = 0; ;) {
-      const part = this.#storage.seriesIn(at, { from, limit: SERIES_PER_TURN });
+      const part = this.#storage.seriesIn(at, { from, limit: SERIES_PER_TICK });
       for (const id of part) ids.push(id);
-      if (part.length < SERIES_PER_TURN) return Uint32Array.from(ids);
+      if (part.length < SERIES_PER_TICK) return Uint32Array.from(ids);
       from = (part.at(-1) as number) + 1;
       await new Promise<void>((resolve) => this.#clock.soon(resolve));
     }
@@ -77,7 +82,7 @@ export class OwnPoints implements PointStore {
    * If `isNoted` is true, no removal notes are written, because the meta shard's log already has
    * them.
    */
-  async takeBack({ times, ...place }: SinglePoints, isNoted = false): Promise<void> {
+  async takeBack({ times, ...place }: IndividualPoints, isNoted = false): Promise<void> {
     /** The series ids that the current operation has removed, by time. */
     const removed = new Map<bigint, number[]>();
     const matches = (batch: PointBatch, seriesId: number): Uint8Array => {
@@ -104,14 +109,17 @@ export class OwnPoints implements PointStore {
   }
 
   /** Returns the requested series that have no points in the tip (the newest state). */
-  emptyOf({ seriesIds, policyIds, but }: EmptySeries): Uint32Array {
+  emptyOf({ seriesIds, policyIds, but }: EmptySeriesRequest): Uint32Array {
     const { tip } = this.#shard;
     return seriesIds.filter((seriesId) => {
       return !this.#storage.hasPointsElsewhere(tip, { seriesId, policyIds, but });
     });
   }
 
-  withEmpty<T>(what: EmptySeries, operation: (tx: Transaction, ids: Uint32Array) => T): Promise<T> {
+  withEmpty<T>(
+    what: EmptySeriesRequest,
+    operation: (tx: Transaction, ids: Uint32Array) => T,
+  ): Promise<T> {
     return this.#shard.execute((tx) => operation(tx, this.emptyOf(what)));
   }
 
@@ -125,7 +133,7 @@ export class OwnPoints implements PointStore {
     return {
       shards: [0],
       shardOf: () => 0,
-      ask: (_shard, name, asked) => answerOf(name, asked, reading),
+      ask: (_shard, name, asked) => handlePointViewRequest(name, asked, reading),
       release: () => view.release(),
     };
   }

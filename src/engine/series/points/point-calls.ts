@@ -7,11 +7,11 @@ import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { ExportedPiece, ExportRequest } from "../../../models/series/points/export-points.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
-import type { EmptySeries, PointsDelete } from "./point-store.ts";
-import type { ViewQuestion } from "./point-views.ts";
+import type { EmptySeriesRequest, PointsDelete } from "./point-store.ts";
+import type { PointViewMethod } from "./point-views.ts";
 
 /** The key of an outbox entry, and one shard's part of that entry. */
-export type Delivery = readonly [key: Key, entry: OutboxEntry];
+export type OutboxDelivery = readonly [key: Key, entry: OutboxEntry];
 
 export interface PointCalls {
   /**
@@ -19,7 +19,7 @@ export interface PointCalls {
    * result is the reason why the shard refuses new points, if it does. No entry of the outbox has a
    * key beyond `end`.
    */
-  apply(deliveries: readonly Delivery[], end: Key): string | undefined;
+  apply(deliveries: readonly OutboxDelivery[], end: Key): string | undefined;
   /** Writes the batches in order, and resolves when they are durable. */
   store(batches: readonly WriteBatch[]): void;
   /** This call and the next four correspond to methods of `PointStore`. */
@@ -27,7 +27,7 @@ export interface PointCalls {
   seal(): void;
   windows(policyId: number | undefined): readonly WindowPlace[];
   seriesIn(at: WindowPlace): Uint32Array;
-  empty(what: EmptySeries): Uint32Array;
+  empty(what: EmptySeriesRequest): Uint32Array;
   export(request: ExportRequest): ExportedPiece;
   /** Deletes the points of all series that the shard does not own in this map. */
   keepOnly(map: StoredSlotMap): void;
@@ -35,7 +35,7 @@ export interface PointCalls {
   bytes(): ReadonlyMap<number, number>;
   /** Opens a snapshot of the shard's points, under an id that the caller chooses. */
   open(view: number): void;
-  ask(view: number, name: ViewQuestion, asked: unknown): unknown;
+  ask(view: number, name: PointViewMethod, asked: unknown): unknown;
   release(view: number): void;
 }
 
@@ -59,7 +59,7 @@ export function seriesSlot(seriesId: number): number {
  * Returns the shard to read a series from. During a move this is the source shard, which has all
  * points.
  */
-export function readerOf(map: SlotMap, seriesId: number): number {
+export function shardToReadSeries(map: SlotMap, seriesId: number): number {
   const slot = seriesSlot(seriesId);
   return map.sourceOf(slot) ?? map.ownerOf(slot);
 }

@@ -9,7 +9,7 @@ import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { DroppedPoints } from "../../../models/series/points/drop.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { PointViews, SinglePoints } from "./point-views.ts";
+import type { PointViews, IndividualPoints } from "./point-views.ts";
 
 export interface PointsDelete {
   readonly policyId: number;
@@ -34,7 +34,7 @@ export interface FieldCondition {
  * A request to find which of these series have no points in these policies. Points in the window
  * `but` are ignored.
  */
-export interface EmptySeries {
+export interface EmptySeriesRequest {
   readonly seriesIds: Uint32Array;
   readonly policyIds: readonly number[];
   readonly but?: WindowPlace | undefined;
@@ -55,12 +55,15 @@ export interface PointStore {
   /**
    * Deletes individual points, and records in the log which of them existed. See removal-note.ts.
    */
-  takeBack(points: SinglePoints): Promise<void>;
+  takeBack(points: IndividualPoints): Promise<void>;
   /**
    * Finds the empty series, and runs an operation during which they are still empty. Resolves when
    * the operation is durable.
    */
-  withEmpty<T>(what: EmptySeries, operation: (tx: Transaction, ids: Uint32Array) => T): Promise<T>;
+  withEmpty<T>(
+    what: EmptySeriesRequest,
+    operation: (tx: Transaction, ids: Uint32Array) => T,
+  ): Promise<T>;
   withWindows(
     policyId: number,
     operation: (tx: Transaction, windows: readonly WindowPlace[]) => void,

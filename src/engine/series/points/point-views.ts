@@ -12,7 +12,7 @@ import type { ReadPart, StorageView } from "../../../models/series/points/view.t
 import { exportPoints } from "../../../models/series/points/export-points.ts";
 import type { ExportRequest } from "../../../models/series/points/export-points.ts";
 
-export interface ViewReading extends ShardReading {
+export interface PointViewContext extends ShardReading {
   readonly view: StorageView;
 }
 
@@ -24,24 +24,24 @@ interface SomeSeries {
 /** Sets of timestamps, by series id. */
 export type SeriesTimeSets = ReadonlyMap<number, ReadonlySet<bigint>>;
 
-export interface SinglePoints {
+export interface IndividualPoints {
   readonly policyId: number;
   readonly measurementId: number;
   readonly times: SeriesTimeSets;
 }
 
-export const viewQuestions = {
-  scan: (request: ScanRequest, reading: ViewReading) => scanSeries(request, reading),
-  fold: (request: FoldRequest, reading: ViewReading) => foldGroups(request, reading),
+export const pointViewHandlers = {
+  scan: (request: ScanRequest, reading: PointViewContext) => scanSeries(request, reading),
+  fold: (request: FoldRequest, reading: PointViewContext) => foldGroups(request, reading),
 
-  export: async (request: ExportRequest, { view }: ViewReading) => exportPoints(view, request),
+  export: async (request: ExportRequest, { view }: PointViewContext) => exportPoints(view, request),
 
-  windowStarts: async (policyId: number, { view }: ViewReading) => view.windowStarts(policyId),
+  windowStarts: async (policyId: number, { view }: PointViewContext) => view.windowStarts(policyId),
 
   /** Returns the requested series that have a point in any of the time spans. */
   async withPoints(
     asked: SomeSeries & { readonly spans: readonly (ScanRange & { readonly policyId: number })[] },
-    { view, pacer }: ViewReading,
+    { view, pacer }: PointViewContext,
   ): Promise<number[]> {
     const { measurementId, seriesIds, spans } = asked;
     const found: number[] = [];
@@ -62,7 +62,7 @@ export const viewQuestions = {
    */
   async cost(
     asked: SomeSeries & ReadPart & { readonly policyId: number },
-    { view, pacer }: ViewReading,
+    { view, pacer }: PointViewContext,
   ) {
     const { policyId, measurementId } = asked;
     const cost = { series: 0, cachedValues: 0, blocks: 0, bytes: 0, files: 0 };
@@ -79,7 +79,7 @@ export const viewQuestions = {
   },
 
   /** Returns the requested points that exist. */
-  async stored({ times, ...place }: SinglePoints, { view, pacer }: ViewReading) {
+  async stored({ times, ...place }: IndividualPoints, { view, pacer }: PointViewContext) {
     const found = new Map<number, Set<bigint>>();
     for (const [seriesId, wanted] of times) {
       const stored = new Set<bigint>();
@@ -96,31 +96,35 @@ export const viewQuestions = {
   },
 };
 
-export type ViewQuestion = keyof typeof viewQuestions;
-export type Asked<Name extends ViewQuestion> = Parameters<(typeof viewQuestions)[Name]>[0];
-export type Answer<Name extends ViewQuestion> = Awaited<ReturnType<(typeof viewQuestions)[Name]>>;
+export type PointViewMethod = keyof typeof pointViewHandlers;
+export type PointViewRequest<Name extends PointViewMethod> = Parameters<
+  (typeof pointViewHandlers)[Name]
+>[0];
+export type PointViewReply<Name extends PointViewMethod> = Awaited<
+  ReturnType<(typeof pointViewHandlers)[Name]>
+>;
 
 export interface PointViews {
   readonly shards: readonly number[];
   readonly shardOf: (seriesId: number) => number;
-  ask<Name extends ViewQuestion>(
+  ask<Name extends PointViewMethod>(
     shard: number,
     name: Name,
-    asked: Asked<Name>,
-  ): Promise<Answer<Name>>;
+    asked: PointViewRequest<Name>,
+  ): Promise<PointViewReply<Name>>;
   readonly release: () => void;
 }
 
-export function answerOf<Name extends ViewQuestion>(
+export function handlePointViewRequest<Name extends PointViewMethod>(
   name: Name,
   asked: unknown,
-  reading: ViewReading,
-): Promise<Answer<Name>> {
-  return viewQuestions[name](asked as never, reading) as Promise<Answer<Name>>;
+  reading: PointViewContext,
+): Promise<PointViewReply<Name>> {
+  return pointViewHandlers[name](asked as never, reading) as Promise<PointViewReply<Name>>;
 }
 
 /** Groups series by shard, and calls `ask` for all these shards concurrently. */
-export function askOwners<T>(
+export function callOwningShards<T>(
   { shardOf }: Pick<PointViews, "shardOf">,
   seriesIds: Iterable<number>,
   ask: (shard: number, own: Uint32Array) => Promise<T>,
@@ -131,8 +135,11 @@ export function askOwners<T>(
 }
 
 /** Returns the given points that exist on any shard, and releases the views. */
-export async function storedOf(views: PointViews, points: SinglePoints): Promise<SeriesTimeSets> {
-  const asking = askOwners(views, points.times.keys(), (shard, ids) => {
+export async function findStoredPoints(
+  views: PointViews,
+  points: IndividualPoints,
+): Promise<SeriesTimeSets> {
+  const asking = callOwningShards(views, points.times.keys(), (shard, ids) => {
     const times = new Map(Array.from(ids, (id) => [id, must(points.times.get(id))]));
     return views.ask(shard, "stored", { ...points, times });
   });

@@ -2,8 +2,8 @@
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { LinkService } from "../../../cluster/links.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
-import type { Answer, PointViews } from "./point-views.ts";
-import { readerOf } from "./point-calls.ts";
+import type { PointViewReply, PointViews } from "./point-views.ts";
+import { shardToReadSeries } from "./point-calls.ts";
 import type { PointCalls } from "./point-calls.ts";
 
 interface WantedViews {
@@ -14,7 +14,7 @@ interface WantedViews {
   readonly signal: CancelSignal;
 }
 
-export async function openViews(
+export async function openShardPointViews(
   service: LinkService<PointCalls>,
   { map, view, signal }: WantedViews,
 ): Promise<PointViews> {
@@ -41,11 +41,11 @@ export async function openViews(
   }
   return {
     shards: map.shards,
-    shardOf: (seriesId) => readerOf(map, seriesId),
+    shardOf: (seriesId) => shardToReadSeries(map, seriesId),
     ask: async (shard, name, asked) => {
       signal.throwIfAborted();
       const answer = await answered(service.call(shard, "ask", view, name, asked));
-      return answer as Answer<typeof name>;
+      return answer as PointViewReply<typeof name>;
     },
     release,
   };

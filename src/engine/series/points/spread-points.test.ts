@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { asWithOne, ofHosts, SpreadSeries, START } from "../../../../test/support/spread-series.ts";
 import { until } from "../../../../test/support/until.ts";
 
-test("SpreadPoints passes late points to a continuous query, and retracts its results", async (t) => {
+test("ShardedPointStore passes late points to a continuous query, and retracts its results", async (t) => {
   const results = await asWithOne(t, async (series) => {
     const select = "SELECT sum(v) INTO sums FROM m WHERE v > 0 GROUP BY time(2s), host";
     await series.ask(`CREATE CONTINUOUS QUERY q ON db BEGIN ${select} END`);
@@ -22,7 +22,7 @@ test("SpreadPoints passes late points to a continuous query, and retracts its re
   assert.deepEqual(results, ["0 12 12", "0 12 36", ""]);
 });
 
-test("SpreadPoints counts the points of all shards for a quota", async (t) => {
+test("ShardedPointStore counts the points of all shards for a quota", async (t) => {
   const series = await SpreadSeries.start(t);
   const { all, engine } = series;
   await all.until(engine.limits.set({ kind: "databases", name: "db" }, { storageBytes: 9_000 }));
@@ -36,7 +36,7 @@ test("SpreadPoints counts the points of all shards for a quota", async (t) => {
   admit();
 });
 
-test("SpreadPoints ends a query that waits for a shard when it is killed", async (t) => {
+test("ShardedPointStore ends a query that waits for a shard when it is killed", async (t) => {
   for (const waitsFor of ["its view", "the outbox"]) {
     const series = await SpreadSeries.start(t);
     await series.write(ofHosts("v=1", 10));
@@ -51,7 +51,7 @@ test("SpreadPoints ends a query that waits for a shard when it is killed", async
   }
 });
 
-test("SpreadPoints refuses points while one disk is full, and loses none", async (t) => {
+test("ShardedPointStore refuses points while one disk is full, and loses none", async (t) => {
   const series = await SpreadSeries.start(t, { count: 3, settings: { diskReserveBytes: 65_536 } });
   const disk = series.all.storages[2]?.disk ?? assert.fail();
   disk.setCapacity(disk.usedBytes + 4_000);
@@ -72,7 +72,7 @@ test("SpreadPoints refuses points while one disk is full, and loses none", async
   assert.deepEqual(await series.ask("SELECT count(v) FROM m"), ["0 23"]);
 });
 
-test("SpreadPoints drops a field and changes a tag's value on all shards", async (t) => {
+test("ShardedPointStore drops a field and changes a tag's value on all shards", async (t) => {
   const results = await asWithOne(t, async (series) => {
     const lines = Array.from({ length: 12 }, (_, i) => {
       return `m,dc=a,k=${i} ${i < 9 ? `u=${2n ** 64n - 1n - BigInt(i)}u,` : ""}w=1`;

@@ -25,25 +25,25 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { allSettledOrThrow } from "../../common/all-ended.ts";
 import { SerialQueue } from "../../common/in-order.ts";
 import { decodeSlotMap, pointsMapKey } from "../../layout/rows.ts";
-import type { EmptySeries, PointsDelete, PointStore } from "./point-store.ts";
-import { askOwners, storedOf } from "./point-views.ts";
-import type { PointViews, SinglePoints } from "./point-views.ts";
-import { deleteParts, deliveriesOf, removalLists } from "./divide-changes.ts";
+import type { EmptySeriesRequest, PointsDelete, PointStore } from "./point-store.ts";
+import { callOwningShards, findStoredPoints } from "./point-views.ts";
+import type { PointViews, IndividualPoints } from "./point-views.ts";
+import { splitDeleteByShard, splitOutboxByShard, removalLists } from "./divide-changes.ts";
 import { Outbox } from "./outbox.ts";
-import { readerOf } from "./point-calls.ts";
-import type { Delivery, PointCalls, PointLinks } from "./point-calls.ts";
-import { openViews, unlessAborted } from "./shard-views.ts";
+import { shardToReadSeries } from "./point-calls.ts";
+import type { OutboxDelivery, PointCalls, PointLinks } from "./point-calls.ts";
+import { openShardPointViews, unlessAborted } from "./shard-views.ts";
 
 /** The interval at which a shard that refuses points is polled. */
 const ASK_AGAIN_MS = 1_000;
 
 /** The series and windows that were written while a request to the shards was in flight. */
-interface Written {
+interface ConcurrentWrites {
   readonly series: Set<number>;
   readonly windows: Map<string, WindowPlace>;
 }
 
-export class SpreadPoints implements PointStore {
+export class ShardedPointStore implements PointStore {
   readonly isSpread = true;
   readonly outbox: Outbox;
   /**
@@ -57,23 +57,23 @@ export class SpreadPoints implements PointStore {
    */
   copyNow: (measurementId: number, seriesIds: Uint32Array) => Promise<void> = async () => {};
   readonly #shard: Shard;
-  readonly #own: PointStore;
+  readonly #local: PointStore;
   readonly #clock: Clock;
   readonly #linked: Promise<PointLinks>;
   #link: (links: PointLinks | Promise<never>) => void = () => {};
   #map: SlotMap;
   /** The writes in flight that bypass the outbox. */
   readonly #direct = new Set<Promise<unknown>>();
-  readonly #watchers = new Set<Written>();
+  readonly #watchers = new Set<ConcurrentWrites>();
   /** The shards that refuse new points, with their reasons. */
   readonly #refusals = new Map<number, string>();
   #askedAt = -Infinity;
   #lastView = 0;
-  #isCopy = false;
+  #isFollower = false;
 
   constructor(shard: Shard, own: PointStore, clock: Clock) {
     this.#shard = shard;
-    this.#own = own;
+    this.#local = own;
     this.#clock = clock;
     this.#map = decodeSlotMap(shard.tip.get(pointsMapKey));
     this.outbox = new Outbox(shard, clock);
@@ -101,7 +101,7 @@ export class SpreadPoints implements PointStore {
    * Like link(), but for a follower. Its reads do not see the entries that are still in the outbox.
    */
   readThrough(links: PointLinks): void {
-    this.#isCopy = true;
+    this.#isFollower = true;
     this.#link(links);
   }
 
@@ -149,15 +149,15 @@ export class SpreadPoints implements PointStore {
   }
 
   room(): Promise<void> | undefined {
-    if (this.#isCopy) return undefined;
+    if (this.#isFollower) return undefined;
     // When only one shard is left, the outbox must drain so that writes can become local again.
     if (this.#map.shards.length === 1) return this.outbox.drained();
-    return this.#askRefusers() ?? this.outbox.room();
+    return this.#pollRefusingShards() ?? this.outbox.room();
   }
 
   write(tx: Transaction, batch: WriteBatch): void {
     for (const [shard, reason] of this.#refusals) {
-      this.#askRefusers()?.catch(() => {});
+      this.#pollRefusingShards()?.catch(() => {});
       throw new CronosError("DISK_FULL", `Shard ${shard} does not accept points: ${reason}`);
     }
     if (batch.rows === 0) return;
@@ -187,7 +187,9 @@ export class SpreadPoints implements PointStore {
         // points.
         calls = await this.outbox.inTurn(() => {
           if (map !== this.#map) return undefined;
-          return deleteParts(what, map).map(([shard, part]) => service.call(shard, "delete", part));
+          return splitDeleteByShard(what, map).map(([shard, part]) =>
+            service.call(shard, "delete", part),
+          );
         });
       }
       await allApplied(calls);
@@ -206,11 +208,11 @@ export class SpreadPoints implements PointStore {
     return uniteIds(await this.#askAll((service, shard) => service.call(shard, "seriesIn", at)));
   }
 
-  async takeBack(points: SinglePoints): Promise<void> {
-    const times = await storedOf(await this.views(paceOn(this.#clock)), points);
+  async takeBack(points: IndividualPoints): Promise<void> {
+    const times = await findStoredPoints(await this.views(paceOn(this.#clock)), points);
     for (const removals of removalLists({ ...points, times })) {
       // If only one shard is left by now, the outbox must stay empty.
-      if (!this.isInUse) return this.#own.takeBack(points);
+      if (!this.isInUse) return this.#local.takeBack(points);
       await this.#shard.execute((tx) => {
         tx.useReserve();
         this.outbox.add(tx, { kind: "removals", removals });
@@ -218,11 +220,14 @@ export class SpreadPoints implements PointStore {
     }
   }
 
-  withEmpty<T>(what: EmptySeries, operation: (tx: Transaction, ids: Uint32Array) => T): Promise<T> {
+  withEmpty<T>(
+    what: EmptySeriesRequest,
+    operation: (tx: Transaction, ids: Uint32Array) => T,
+  ): Promise<T> {
     return this.#watching(async ({ series }) => {
       const service = await this.#drainedAndReached();
-      const owners = { shardOf: (id: number) => readerOf(this.#map, id) };
-      const found = await askOwners(owners, what.seriesIds, (shard, seriesIds) => {
+      const owners = { shardOf: (id: number) => shardToReadSeries(this.#map, id) };
+      const found = await callOwningShards(owners, what.seriesIds, (shard, seriesIds) => {
         return service.call(shard, "empty", { ...what, seriesIds });
       });
       const empty = uniteIds(found);
@@ -247,7 +252,7 @@ export class SpreadPoints implements PointStore {
 
   async views({ signal }: Pace): Promise<PointViews> {
     const service = await unlessAborted(this.#drainedAndReached(), signal);
-    return openViews(service, { map: this.#map, view: ++this.#lastView, signal });
+    return openShardPointViews(service, { map: this.#map, view: ++this.#lastView, signal });
   }
 
   /**
@@ -255,7 +260,7 @@ export class SpreadPoints implements PointStore {
    * rely on the current map, because drops caused by a later map follow them over the same links.
    */
   async #drainedAndReached(): Promise<LinkService<PointCalls>> {
-    if (!this.#isCopy) await this.outbox.drained();
+    if (!this.#isFollower) await this.outbox.drained();
     return this.reach();
   }
 
@@ -267,7 +272,7 @@ export class SpreadPoints implements PointStore {
   }
 
   /** Runs `work`. Meanwhile all points go through the outbox and are recorded in `written`. */
-  async #watching<T>(work: (written: Written) => Promise<T>): Promise<T> {
+  async #watching<T>(work: (written: ConcurrentWrites) => Promise<T>): Promise<T> {
     const written = { series: new Set<number>(), windows: new Map<string, WindowPlace>() };
     this.#watchers.add(written);
     try {
@@ -278,35 +283,35 @@ export class SpreadPoints implements PointStore {
     }
   }
 
-  async #deliver(entries: readonly Delivery[], end: Key): Promise<void> {
+  async #deliver(entries: readonly OutboxDelivery[], end: Key): Promise<void> {
     // A direct write that arrived after the drop would leave points that are never deleted.
     if (entries.some(([, { kind }]) => kind === "drop")) await this.directWritesDone();
-    const parts = deliveriesOf(entries, this.#map);
+    const parts = splitOutboxByShard(entries, this.#map);
     const service = await this.reach([...parts.keys()]);
     const calls = Array.from(parts, async ([shard, own]) => {
-      this.#heard(shard, await service.call(shard, "apply", own, end));
+      this.#setRefusal(shard, await service.call(shard, "apply", own, end));
     });
     await allSettledOrThrow(calls);
   }
 
-  #askRefusers(): Promise<void> | undefined {
+  #pollRefusingShards(): Promise<void> | undefined {
     const now = this.#clock.monotonic();
     if (this.#refusals.size === 0 || now - this.#askedAt < ASK_AGAIN_MS) return undefined;
     this.#askedAt = now;
     const asking = Array.from(this.#refusals.keys(), async (shard) => {
-      if (!this.#map.shards.includes(shard)) return this.#heard(shard, undefined);
-      this.#heard(shard, await (await this.reach([shard])).call(shard, "apply", [], ""));
+      if (!this.#map.shards.includes(shard)) return this.#setRefusal(shard, undefined);
+      this.#setRefusal(shard, await (await this.reach([shard])).call(shard, "apply", [], ""));
     });
     return Promise.all(asking).then(() => {});
   }
 
-  #heard(shard: number, refusal: string | undefined): void {
+  #setRefusal(shard: number, refusal: string | undefined): void {
     if (refusal === undefined) this.#refusals.delete(shard);
     else this.#refusals.set(shard, refusal);
   }
 }
 
-function note({ series, windows }: Written, batch: WriteBatch): void {
+function note({ series, windows }: ConcurrentWrites, batch: WriteBatch): void {
   const { policyId, windowHours } = batch;
   for (let row = 0; row < batch.rows; row++) {
     series.add(batch.seriesIds[row] as number);

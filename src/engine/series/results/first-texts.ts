@@ -12,7 +12,7 @@ import type { Steps } from "../state/steps.ts";
  */
 const HEAP_MAX = 10_000;
 
-export class FirstTexts {
+export class SmallestStrings {
   readonly #count: number;
   readonly #all: string[] = [];
   /** A max-heap of the smallest strings so far. */

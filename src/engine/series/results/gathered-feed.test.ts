@@ -4,11 +4,11 @@ import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
-import { GATHERED_BYTES_MAX, GatheredFeed } from "./gathered-feed.ts";
+import { FEED_BATCH_BYTES_MAX, BatchingFeedReader } from "./gathered-feed.ts";
 import { SeriesFeed } from "./series-feed.ts";
-import type { Fed } from "./series-feed.ts";
+import type { SeriesFeedItem } from "./series-feed.ts";
 
-test("GatheredFeed combines queued writes, and advances its position after they are processed", async () => {
+test("BatchingFeedReader combines queued writes, and advances its position after they are processed", async () => {
   const { shard, clock } = await openTestShard();
   const points = new SeriesStorage({ shard, clock, onError: assert.ifError });
   const write = async (time: number): Promise<void> => {
@@ -16,8 +16,8 @@ test("GatheredFeed combines queued writes, and advances its position after they 
     await shard.execute((tx) => points.write(tx, batch));
   };
   const before = shard.durableIndex;
-  const reader = new GatheredFeed(new SeriesFeed(shard).read(), clock);
-  const timesOf = ({ value }: IteratorResult<Fed, undefined>): number[] => {
+  const reader = new BatchingFeedReader(new SeriesFeed(shard).read(), clock);
+  const timesOf = ({ value }: IteratorResult<SeriesFeedItem, undefined>): number[] => {
     assert.ok(value?.kind === "points");
     return value.batches.map(({ nanos }) => nanos[0] as number);
   };
@@ -41,14 +41,14 @@ test("GatheredFeed combines queued writes, and advances its position after they 
   await shard.close();
 });
 
-test("GatheredFeed combines fewer writes if they have long strings", async () => {
+test("BatchingFeedReader combines fewer writes if they have long strings", async () => {
   const { shard, clock } = await openTestShard();
   const points = new SeriesStorage({ shard, clock, onError: assert.ifError });
-  const reader = new GatheredFeed(new SeriesFeed(shard).read(), clock);
-  const point = { seriesId: 1, time: 1n, fields: { 0: "x".repeat(GATHERED_BYTES_MAX / 64) } };
+  const reader = new BatchingFeedReader(new SeriesFeed(shard).read(), clock);
+  const point = { seriesId: 1, time: 1n, fields: { 0: "x".repeat(FEED_BATCH_BYTES_MAX / 64) } };
   const batch = seriesBatch(Array.from({ length: 32 }, () => point));
   for (let writes = 0; writes < 3; writes++) await shard.execute((tx) => points.write(tx, batch));
   await turn();
-  const { value }: IteratorResult<Fed, undefined> = await reader.next();
+  const { value }: IteratorResult<SeriesFeedItem, undefined> = await reader.next();
   assert.equal(value?.kind === "points" && value.batches.length, 2);
 });

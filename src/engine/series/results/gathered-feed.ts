@@ -5,16 +5,21 @@
 import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { Fed, FedPlace, FedPoints, FeedReading } from "./series-feed.ts";
+import type {
+  SeriesFeedItem,
+  MeasurementInPolicy,
+  SeriesFeedPoints,
+  SeriesFeedReader,
+} from "./series-feed.ts";
 
 /** An item takes no further writes once it reaches this number of rows or the size below. */
-export const GATHERED_ROWS_MAX = 10_000;
-export const GATHERED_BYTES_MAX = 2 * 1024 * 1024;
+export const FEED_BATCH_ROWS_MAX = 10_000;
+export const FEED_BATCH_BYTES_MAX = 2 * 1024 * 1024;
 
-type Next = Promise<IteratorResult<Fed>>;
+type Next = Promise<IteratorResult<SeriesFeedItem>>;
 
-export class GatheredFeed implements FeedReading {
-  readonly #reader: FeedReading;
+export class BatchingFeedReader implements SeriesFeedReader {
+  readonly #reader: SeriesFeedReader;
   readonly #clock: Clock;
   /** The pending read of the next write. */
   #next: Next | undefined;
@@ -22,7 +27,7 @@ export class GatheredFeed implements FeedReading {
   #before: LogIndex | undefined;
   #upToDateAt: number;
 
-  constructor(reader: FeedReading, clock: Clock) {
+  constructor(reader: SeriesFeedReader, clock: Clock) {
     this.#reader = reader;
     this.#clock = clock;
     this.#upToDateAt = clock.now();
@@ -41,7 +46,7 @@ export class GatheredFeed implements FeedReading {
     return this.isUpToDate ? 0 : Math.max(0, this.#clock.now() - this.#upToDateAt);
   }
 
-  [Symbol.asyncIterator](): AsyncIterableIterator<Fed> {
+  [Symbol.asyncIterator](): AsyncIterableIterator<SeriesFeedItem> {
     return this;
   }
 
@@ -54,7 +59,7 @@ export class GatheredFeed implements FeedReading {
     let rows = rowsOf(first.value);
     let { bytes } = first.value;
     const soon = this.#soon();
-    while (rows < GATHERED_ROWS_MAX && bytes < GATHERED_BYTES_MAX) {
+    while (rows < FEED_BATCH_ROWS_MAX && bytes < FEED_BATCH_BYTES_MAX) {
       const more = await Promise.race([this.#ask(), soon]);
       if (more === undefined || more.done === true || more.value.kind === "gap") break;
       this.#next = undefined;
@@ -93,12 +98,12 @@ export class GatheredFeed implements FeedReading {
   }
 }
 
-function rowsOf({ batches }: FedPoints): number {
+function rowsOf({ batches }: SeriesFeedPoints): number {
   return batches.reduce((rows, batch) => rows + batch.rows, 0);
 }
 
-function joined(writes: readonly FedPoints[]): FedPoints {
-  const places = new Map<string, FedPlace>();
+function joined(writes: readonly SeriesFeedPoints[]): SeriesFeedPoints {
+  const places = new Map<string, MeasurementInPolicy>();
   for (const write of writes) {
     for (const at of write.places) places.set(`${at.policyId} ${at.measurementId}`, at);
   }

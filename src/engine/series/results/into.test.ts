@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
-import { linesOf, tagColumnsOf, writeInto } from "./into.ts";
+import { linesForTarget, tagColumnsOf, writeSelectInto } from "./into.ts";
 
 const target = { database: "", policy: "", name: "copy", isSameName: false };
 const chunk: SeriesChunk = {
@@ -18,20 +18,20 @@ const chunk: SeriesChunk = {
 };
 
 function written(tagColumns: ReadonlySet<string> = new Set()): string {
-  return linesOf(chunk, target, tagColumns).join("\n");
+  return linesForTarget(chunk, target, tagColumns).join("\n");
 }
 
-test("linesOf() writes columns as fields and leaves out rows without values", () => {
+test("linesForTarget() writes columns as fields and leaves out rows without values", () => {
   assert.equal(written(), 'copy,zone=x\\ y top=5i,host="a" 1');
 });
 
-test("linesOf() keeps the tag arguments of top() as tags", () => {
+test("linesForTarget() keeps the tag arguments of top() as tags", () => {
   const [statement] = parseQuery("SELECT top(v, host, 1) INTO copy FROM m");
   assert.ok(statement?.kind === "select");
   assert.equal(written(tagColumnsOf(statement)), "copy,zone=x\\ y,host=a top=5i 1");
 });
 
-test("linesOf() keeps the bins of histogram() apart as tags", () => {
+test("linesForTarget() keeps the bins of histogram() apart as tags", () => {
   const [statement] = parseQuery("SELECT histogram(v, 10) INTO copy FROM m");
   assert.ok(statement?.kind === "select");
   const bins: SeriesChunk = {
@@ -43,22 +43,22 @@ test("linesOf() keeps the bins of histogram() apart as tags", () => {
       [0n, 20, 1],
     ],
   };
-  assert.deepEqual(linesOf(bins, target, tagColumnsOf(statement)), [
+  assert.deepEqual(linesForTarget(bins, target, tagColumnsOf(statement)), [
     "copy,zone=x\\ y,bucket_start=10 count=3i 0",
     "copy,zone=x\\ y,bucket_start=20 count=1i 0",
   ]);
 });
 
-test("linesOf() names the measurement after a tag", () => {
+test("linesForTarget() names the measurement after a tag", () => {
   const split = { ...target, splitBy: "zone" };
   const lines = (tags: SeriesChunk["tags"]): string =>
-    linesOf({ ...chunk, tags }, split, new Set()).join("\n");
+    linesForTarget({ ...chunk, tags }, split, new Set()).join("\n");
   assert.equal(lines([["zone", "x y"]]), 'copy.x\\ y,zone=x\\ y top=5i,host="a" 1');
   assert.equal(lines([["zone", ""]]), 'copy top=5i,host="a" 1');
   assert.throws(() => lines([]), /INTO copy\.\[zone\] needs GROUP BY zone/);
 });
 
-test("writeInto() writes many series at once", async () => {
+test("writeSelectInto() writes many series at once", async () => {
   const writes: string[][] = [];
   const chunks = async function* (): AsyncGenerator<SeriesChunk> {
     for (let host = 0; host < 20_000; host++) yield { ...chunk, tags: [["host", `h${host}`]] };
@@ -67,7 +67,7 @@ test("writeInto() writes many series at once", async () => {
     writes.push(Buffer.from(lines).toString().split("\n"));
     return { message: `partial write ${writes.length}` };
   };
-  const report = await writeInto(chunks(), { into: target, fields: [] }, write);
+  const report = await writeSelectInto(chunks(), { into: target, fields: [] }, write);
   assert.deepEqual(report, { count: 20_000, message: "partial write 1" });
   assert.ok(writes.length <= 2, `${writes.length} writes`);
   assert.equal(new Set(writes.flat()).size, 20_000);

@@ -24,7 +24,7 @@ const BULK_CHARACTERS = 512 * 1024;
  * Writes the rows of a SELECT … INTO. When they are durable, resolves with their number and the
  * first rejection message, if any.
  */
-export async function writeInto(
+export async function writeSelectInto(
   chunks: AsyncIterable<SeriesChunk>,
   { into, fields }: Pick<SelectStatement, "into" | "fields">,
   write: WriteLines,
@@ -45,7 +45,7 @@ export async function writeInto(
     message ??= report.message;
   };
   for await (const chunk of chunks) {
-    for (const line of linesOf(chunk, into, tagColumns)) {
+    for (const line of linesForTarget(chunk, into, tagColumns)) {
       lines.push(line);
       length += line.length;
       if (length >= BULK_CHARACTERS) await flush();
@@ -56,12 +56,12 @@ export async function writeInto(
 }
 
 /** Converts the rows of a chunk to lines. Rows without any value are skipped. */
-export function linesOf(
+export function linesForTarget(
   chunk: SeriesChunk,
   target: Target,
   tagColumns: ReadonlySet<string>,
 ): string[] {
-  const name = nameOf(chunk, target);
+  const name = targetMeasurementName(chunk, target);
   const head = seriesKey(name, chunk.tags);
   const lines: string[] = [];
   for (const row of chunk.rows) {
@@ -78,7 +78,7 @@ export function linesOf(
   return lines;
 }
 
-/** Returns the tags of the point that linesOf() writes for a row. */
+/** Returns the tags of the point that linesForTarget() writes for a row. */
 export function tagsOfRow(
   chunk: SeriesChunk,
   row: readonly Value[],
@@ -97,7 +97,7 @@ function becomesTag({ columns, types }: SeriesChunk, at: number): boolean {
 }
 
 /** Returns the name of the measurement that a group's rows are written to. */
-export function nameOf({ name, tags }: NamedGroup, target: Target): string {
+export function targetMeasurementName({ name, tags }: NamedGroup, target: Target): string {
   const { splitBy } = target;
   if (target.isSameName) return name;
   if (splitBy === undefined) return target.name;
@@ -128,7 +128,7 @@ function isHistogram(expression: Expression): boolean {
 }
 
 /** Returns the result of SELECT … INTO: a table with the number of points written. */
-export function writtenTable(count: number): ResultSeries {
+export function selectIntoResult(count: number): ResultSeries {
   return {
     name: "result",
     tags: [],

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { linesOf } from "./line-format.ts";
+import { chunkToLineProtocol } from "./line-format.ts";
 
-test("linesOf() writes types, escapes names and quotes strings", () => {
-  const lines = linesOf({
+test("chunkToLineProtocol() writes types, escapes names and quotes strings", () => {
+  const lines = chunkToLineProtocol({
     name: "my cpu",
     tags: [
       ["host name", "a,b=c"],

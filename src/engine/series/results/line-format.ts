@@ -7,9 +7,9 @@ import { seriesKey } from "../../../models/series/lines/series-key.ts";
  * Formats a chunk of a query with GROUP BY *. Its columns become fields, and rows without any value
  * are skipped.
  */
-export function linesOf({ name, tags, columns, types, rows }: SeriesChunk): string {
+export function chunkToLineProtocol({ name, tags, columns, types, rows }: SeriesChunk): string {
   const series = seriesKey(name, tags);
-  const keys = columns.map((column) => escapedName(column));
+  const keys = columns.map((column) => escapeFieldName(column));
   let lines = "";
   for (const row of rows) {
     const fields: string[] = [];
@@ -24,7 +24,7 @@ export function linesOf({ name, tags, columns, types, rows }: SeriesChunk): stri
 }
 
 /** Escapes a field name for line protocol. */
-export function escapedName(text: string): string {
+export function escapeFieldName(text: string): string {
   return text.replace(/[,= ]/g, "\\$&").replaceAll("\n", "\\n");
 }
 

@@ -65,13 +65,13 @@ function lineOf({ measurement, tags = {}, fields, time }: Point): string {
   });
   const key = seriesKey(checkedName("measurement", measurement), pairs);
   const texts = Object.entries(fields).map(([name, value]) => {
-    return `${fieldKey(name)}=${valueText(name, value)}`;
+    return `${fieldKey(name)}=${formatPointValue(name, value)}`;
   });
   if (texts.length === 0) throw refused("fields", "", "at least one");
   return `${key} ${texts.join(",")}${time === undefined ? "" : ` ${timeText(time)}`}`;
 }
 
-export function valueText(field: string, value: PointValue): string {
+export function formatPointValue(field: string, value: PointValue): string {
   switch (typeof value) {
     case "string":
       return `"${value.replaceAll(/["\\]/g, "\\$&")}"`;

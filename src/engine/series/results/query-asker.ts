@@ -2,7 +2,7 @@
  * Describes the caller of a query, whose identity and permissions can affect the results.
  * Permissions are looked up for each query.
  */
-export interface QueryAsker {
+export interface QueryCaller {
   /** Identifies the caller, so that it can see its own running queries. */
   readonly id: string;
   /**
@@ -23,7 +23,7 @@ export interface QueryAsker {
 }
 
 /** The in-process caller, which has all permissions. */
-export const localAsker: QueryAsker = {
+export const localQueryCaller: QueryCaller = {
   id: "",
   user: undefined,
   isAdmin: true,

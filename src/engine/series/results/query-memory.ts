@@ -8,7 +8,7 @@ import type { HeldMemory } from "../../../influxql/held-memory.ts";
 const MB = 1024 * 1024;
 
 export class QueryMemory implements HeldMemory {
-  readonly #ends: (() => boolean)[] = [];
+  readonly #evictors: (() => boolean)[] = [];
   #bytesMax = 0;
   #held = 0;
 
@@ -31,12 +31,12 @@ export class QueryMemory implements HeldMemory {
    * there is nothing to evict.
    */
   onFull(end: () => boolean): void {
-    this.#ends.push(end);
+    this.#evictors.push(end);
   }
 
   hold(bytes: number): void {
     while (this.#held + bytes > this.#bytesMax) {
-      if (!this.#ends.some((end) => end())) throw this.#tooMuch(bytes);
+      if (!this.#evictors.some((end) => end())) throw this.#tooMuch(bytes);
     }
     this.#held += bytes;
   }

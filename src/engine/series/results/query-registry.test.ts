@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import { localAsker } from "./query-asker.ts";
-import type { QueryAsker } from "./query-asker.ts";
-import { QueryRegistry, UNREAD_MS } from "./query-registry.ts";
+import { localQueryCaller } from "./query-asker.ts";
+import type { QueryCaller } from "./query-asker.ts";
+import { QueryRegistry, QUERY_EVICTION_IDLE_MS } from "./query-registry.ts";
 
 const asked = { text: "SELECT v FROM m", database: "db" };
 
@@ -64,9 +64,9 @@ test("visibleTo() returns a user's own queries and those on readable databases",
   for (const [text, databases] of queries) {
     registry.start({ text, database: "", sender: "user ann", databases });
   }
-  const told = (asker: Partial<QueryAsker>): string[] => {
+  const told = (asker: Partial<QueryCaller>): string[] => {
     const mayRead = (name: string): boolean => name === "a";
-    const who = { ...localAsker, isAdmin: false, mayRead, ...asker };
+    const who = { ...localQueryCaller, isAdmin: false, mayRead, ...asker };
     return registry.visibleTo(who).map(({ text }) => text);
   };
   const all = queries.map(([text]) => text);
@@ -88,7 +88,7 @@ test("start() evicts the longest-idle query when all slots are taken", async () 
   first.waits(() => dropped.push("first"));
   third.waits(() => dropped.push("third"));
   third.goesOn();
-  await clock.advance(UNREAD_MS - 1001);
+  await clock.advance(QUERY_EVICTION_IDLE_MS - 1001);
   assert.throws(() => registry.start(asked), { code: "OVERLOADED" }, "clients may be slow");
   await clock.advance(1001);
   registry.start(asked);

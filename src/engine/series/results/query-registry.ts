@@ -10,7 +10,7 @@ import { Cancellation } from "../../../base/cancellation.ts";
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { QueryAsker } from "./query-asker.ts";
+import type { QueryCaller } from "./query-asker.ts";
 
 /** The description with which a query is registered. */
 export interface QueryInfo {
@@ -18,7 +18,7 @@ export interface QueryInfo {
   readonly text: string;
   /** The default database of the request. */
   readonly database: string;
-  /** The id of the query's `QueryAsker`. */
+  /** The id of the query's `QueryCaller`. */
   readonly sender?: string | undefined;
   /** The caller's display name; `client` is its address. */
   readonly user?: string | undefined;
@@ -35,7 +35,7 @@ export interface RunningQuery extends QueryInfo {
   readonly signal: CancelSignal;
 }
 
-export interface RegistryLimits {
+export interface QueryRegistryLimits {
   /** The time limit of a query, or 0 for no limit. */
   readonly timeoutMs: number;
   /** The maximum number of concurrent queries, or 0 for no limit. */
@@ -43,7 +43,7 @@ export interface RegistryLimits {
 }
 
 /** How long a query must be idle before it can be evicted. */
-export const UNREAD_MS = 5000;
+export const QUERY_EVICTION_IDLE_MS = 5000;
 
 interface Entry extends RunningQuery {
   readonly abort: (reason: CronosError) => void;
@@ -67,12 +67,12 @@ export interface StartedQuery {
 
 export class QueryRegistry {
   /** The current limits. A change affects only queries that start later. */
-  limits: RegistryLimits;
+  limits: QueryRegistryLimits;
   readonly #clock: Clock;
   readonly #running = new Map<number, Entry>();
   #lastId = 0;
 
-  constructor(clock: Clock, limits: RegistryLimits) {
+  constructor(clock: Clock, limits: QueryRegistryLimits) {
     this.#clock = clock;
     this.limits = limits;
   }
@@ -83,7 +83,7 @@ export class QueryRegistry {
   }
 
   /** The queries that a user may see: its own, and those on databases that it may read. */
-  visibleTo(asker: QueryAsker): readonly RunningQuery[] {
+  visibleTo(asker: QueryCaller): readonly RunningQuery[] {
     return this.list().filter(({ sender, databases = [] }) => {
       if (asker.isAdmin || sender === asker.id) return true;
       return databases.length > 0 && databases.every((name) => asker.mayRead(name));
@@ -136,7 +136,7 @@ export class QueryRegistry {
       drop: () => {},
     };
     this.#running.set(id, entry);
-    const interrupt = (): void => abort(interrupted());
+    const interrupt = (): void => abort(queryInterruptedError());
     cancelled?.addEventListener("abort", interrupt);
     const timer =
       timeoutMs === 0
@@ -162,7 +162,8 @@ export class QueryRegistry {
     let longest: Entry | undefined;
     for (const entry of this.#running.values()) {
       const { waitsSince = now } = entry;
-      if (now - waitsSince < UNREAD_MS || waitsSince >= (longest?.waitsSince ?? now)) continue;
+      if (now - waitsSince < QUERY_EVICTION_IDLE_MS || waitsSince >= (longest?.waitsSince ?? now))
+        continue;
       longest = entry;
     }
     if (longest === undefined) return false;
@@ -176,17 +177,17 @@ export class QueryRegistry {
   kill(id: bigint): void {
     const entry = this.#running.get(Number(id));
     if (entry === undefined) throw queryError("NOT_FOUND", `no such query id: ${id}`);
-    entry.abort(interrupted());
+    entry.abort(queryInterruptedError());
   }
 
   /** Aborts all queries when the database closes. */
   killAll(): void {
-    for (const { abort } of this.#running.values()) abort(interrupted());
+    for (const { abort } of this.#running.values()) abort(queryInterruptedError());
   }
 }
 
 /** The error of a query that was killed. */
-export function interrupted(): CronosError {
+export function queryInterruptedError(): CronosError {
   return queryError("CLOSED", "query interrupted");
 }
 

@@ -11,7 +11,7 @@ export interface ResultSeries extends Omit<SeriesChunk, "rows"> {
 }
 
 /** A warning or note that accompanies a statement's rows. */
-export interface Message {
+export interface StatementMessage {
   readonly level: "warning" | "info";
   readonly text: string;
 }
@@ -25,7 +25,7 @@ export type QueryEvent =
   | {
       readonly kind: "end";
       readonly statementId: number;
-      readonly messages: readonly Message[];
+      readonly messages: readonly StatementMessage[];
       /** The error message if the statement failed, worded as in InfluxDB 1.x. */
       readonly error: string | undefined;
       /** The code of the error. It is absent if the statement was not executed. */
@@ -33,7 +33,7 @@ export type QueryEvent =
     };
 
 /** Returns a result series without times and tags, as SHOW statements produce. */
-export function table(
+export function resultTable(
   columns: readonly string[],
   rows: readonly (readonly Cell[])[],
   name = "",

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import { QueryTurns } from "./query-turns.ts";
+import { QueryScheduler } from "./query-turns.ts";
 
 test("one query resumes per tick, and a light query finishes while heavy ones run", async () => {
   const clock = new SimulatedClock();
-  const turns = new QueryTurns(clock);
+  const turns = new QueryScheduler(clock);
   const counts = { all: 0, isOver: false };
   const heavy = Array.from({ length: 20 }, async () => {
     const pause = turns.join();
@@ -28,7 +28,7 @@ test("one query resumes per tick, and a light query finishes while heavy ones ru
 });
 
 test("long queries make progress even if new queries keep arriving", async () => {
-  const turns = new QueryTurns(new SimulatedClock());
+  const turns = new QueryScheduler(new SimulatedClock());
   const counts = { others: 0, isOver: false };
   const old = (async () => {
     const pause = turns.join();

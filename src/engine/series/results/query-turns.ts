@@ -8,16 +8,16 @@
 import type { Clock } from "../../../ports/clock.ts";
 
 /** The number of time slices for which a query has priority: about 100 ms of work. */
-const YOUNG_TURNS = 20;
+const PRIORITY_SLICES = 20;
 const OTHERS_EVERY = 4;
 
 type Resume = () => void;
 
-export class QueryTurns {
+export class QueryScheduler {
   readonly #clock: Clock;
   readonly #young: Resume[] = [];
   readonly #others: Resume[] = [];
-  #turns = 0;
+  #ticks = 0;
   #isWoken = false;
 
   constructor(clock: Clock) {
@@ -28,7 +28,7 @@ export class QueryTurns {
   join(): () => Promise<void> {
     let had = 0;
     return () => {
-      const queue = had++ < YOUNG_TURNS ? this.#young : this.#others;
+      const queue = had++ < PRIORITY_SLICES ? this.#young : this.#others;
       return new Promise((resolve) => {
         queue.push(resolve);
         this.#wake();
@@ -41,7 +41,7 @@ export class QueryTurns {
     this.#isWoken = true;
     this.#clock.soon(() => {
       this.#isWoken = false;
-      const isForOthers = ++this.#turns % OTHERS_EVERY === 0;
+      const isForOthers = ++this.#ticks % OTHERS_EVERY === 0;
       const first = isForOthers ? this.#others : this.#young;
       const second = isForOthers ? this.#young : this.#others;
       (first.shift() ?? second.shift())?.();

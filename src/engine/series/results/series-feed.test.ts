@@ -6,8 +6,8 @@ import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { logIndex } from "../../../base/ids.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
-import { QUEUED_BYTES_MAX, SeriesFeed } from "./series-feed.ts";
-import type { Fed } from "./series-feed.ts";
+import { FEED_QUEUE_BYTES_MAX, SeriesFeed } from "./series-feed.ts";
+import type { SeriesFeedItem } from "./series-feed.ts";
 
 interface Fixture extends TestShard {
   readonly feed: SeriesFeed;
@@ -29,10 +29,13 @@ async function fixture(): Promise<Fixture> {
 }
 
 /** Reads the given number of writes, and returns the times of their points. */
-async function take(reader: AsyncIterator<Fed>, count: number): Promise<(number | string)[]> {
+async function take(
+  reader: AsyncIterator<SeriesFeedItem>,
+  count: number,
+): Promise<(number | string)[]> {
   const times: (number | string)[] = [];
   while (times.length < count) {
-    const { value } = (await reader.next()) as IteratorYieldResult<Fed>;
+    const { value } = (await reader.next()) as IteratorYieldResult<SeriesFeedItem>;
     if (value.kind === "gap") times.push("gap");
     else times.push(...value.batches.map(({ nanos }) => nanos[0] as number));
   }
@@ -80,7 +83,7 @@ test("a reader's queue is limited by bytes, even with few rows", async (t) => {
   const { feed, points, shard } = await fixture();
   const fromLog = t.mock.method(feed, "records");
   const slow = feed.read();
-  const text = "x".repeat(QUEUED_BYTES_MAX / 256);
+  const text = "x".repeat(FEED_QUEUE_BYTES_MAX / 256);
   const write = async (time: bigint): Promise<void> => {
     const point = { seriesId: 1, time, fields: { 0: text } };
     const batch = seriesBatch(Array.from({ length: 100 }, () => point));

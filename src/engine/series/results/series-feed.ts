@@ -34,7 +34,7 @@ import type { Shard } from "../../../shard/shard.ts";
  * An item of the feed: the points of one log record, with one batch per write, or a gap where
  * writes can no longer be read.
  */
-export type Fed =
+export type SeriesFeedItem =
   | {
       readonly kind: "points";
       readonly index: LogIndex;
@@ -42,22 +42,22 @@ export type Fed =
       /** The results that continuous queries retracted. */
       readonly removals: readonly Removal[];
       /** The distinct pairs of retention policy and measurement that this item affects. */
-      readonly places: readonly FedPlace[];
+      readonly places: readonly MeasurementInPolicy[];
       /** The approximate size of the item in memory. */
       readonly bytes: number;
     }
   | { readonly kind: "gap"; readonly index: LogIndex };
 
-export interface FedPlace {
+export interface MeasurementInPolicy {
   readonly policyId: number;
   readonly measurementId: number;
 }
 
 /** Returns true if a reader wants the points of this measurement in this retention policy. */
-export type WantsPlace = (policyId: number, measurementId: number) => boolean;
+export type MeasurementFilter = (policyId: number, measurementId: number) => boolean;
 
 /** A reader of the feed. Breaking out of the loop closes it. */
-export interface FeedReading extends AsyncIterableIterator<Fed> {
+export interface SeriesFeedReader extends AsyncIterableIterator<SeriesFeedItem> {
   /** The last record that was fully processed. A reader that restarts after it misses nothing. */
   readonly position: LogIndex;
   /** Whether the reader has processed all durable writes and is waiting for the next one. */
@@ -68,7 +68,7 @@ export interface FeedReading extends AsyncIterableIterator<Fed> {
  * The maximum size of a reader's queue. Beyond it, the reader drops the queue and reads the log
  * directly.
  */
-export const QUEUED_BYTES_MAX = 8 * 1024 * 1024;
+export const FEED_QUEUE_BYTES_MAX = 8 * 1024 * 1024;
 /**
  * The estimated memory that a WriteBatch needs per row, per value, and per string in addition to
  * its characters.
@@ -78,15 +78,15 @@ const VALUE_BYTES = 11;
 const TEXT_BYTES = 24;
 
 /** Returns false if the batches certainly contain nothing that a reader wants. */
-export type MayHave = (batches: readonly WriteBatch[]) => boolean;
+export type WriteBatchFilter = (batches: readonly WriteBatch[]) => boolean;
 
-export type FedPoints = Fed & { readonly kind: "points" };
+export type SeriesFeedPoints = SeriesFeedItem & { readonly kind: "points" };
 type Source = Pick<Shard, "observe" | "durableIndex" | "durable" | "holdLog">;
 
 export class SeriesFeed {
   readonly #shard: Source;
   readonly #live = new Set<FeedReader>();
-  readonly #isSpread: () => boolean;
+  readonly #isSharded: () => boolean;
   #pump: AsyncIterableIterator<LogRecord> | undefined;
   /** The last record the pump delivered. */
   #pumped: LogIndex;
@@ -94,7 +94,7 @@ export class SeriesFeed {
   /** `isSpread` returns true if other shards also store points. */
   constructor(shard: Source, isSpread = (): boolean => false) {
     this.#shard = shard;
-    this.#isSpread = isSpread;
+    this.#isSharded = isSpread;
     this.#pumped = shard.durableIndex;
   }
 
@@ -104,9 +104,9 @@ export class SeriesFeed {
    */
   read(
     from?: LogIndex,
-    wants: WantsPlace = () => true,
-    mayHave: MayHave = () => true,
-  ): FeedReading & Pick<FeedReader, "beginWithGap"> {
+    wants: MeasurementFilter = () => true,
+    mayHave: WriteBatchFilter = () => true,
+  ): SeriesFeedReader & Pick<FeedReader, "beginWithGap"> {
     const first = from ?? logIndex(this.#shard.durableIndex + 1);
     return new FeedReader(this, first, (fed) => {
       const isThere = fed.places.some((at) => wants(at.policyId, at.measurementId));
@@ -130,13 +130,13 @@ export class SeriesFeed {
    * Returns a gap if later writes are sealed or on other shards, and undefined if there is no such
    * write.
    */
-  storedAfter(last: LogIndex): Fed | undefined {
+  storedAfter(last: LogIndex): SeriesFeedItem | undefined {
     const { durable, durableIndex } = this.#shard;
-    if (this.#isSpread()) return { kind: "gap", index: durableIndex };
+    if (this.#isSharded()) return { kind: "gap", index: durableIndex };
     const sealed = readSealed(durable).record;
     if (sealed > last) return { kind: "gap", index: logIndex(sealed) };
     const write = writeAfter(durable, last);
-    return write === undefined ? undefined : fedOf(logIndex(write.record), write.batches);
+    return write === undefined ? undefined : feedItemOf(logIndex(write.record), write.batches);
   }
 
   get durableIndex(): LogIndex {
@@ -197,16 +197,16 @@ export class SeriesFeed {
 }
 
 /** One reader of the feed. Calls of next() must not overlap. */
-class FeedReader implements FeedReading {
+class FeedReader implements SeriesFeedReader {
   readonly #feed: SeriesFeed;
   /** The items that the pump has queued, oldest first. */
-  #queue: Fed[] = [];
+  #queue: SeriesFeedItem[] = [];
   #queuedBytes = 0;
   #isLive = false;
   #hasEnded = false;
   #failure: unknown;
   #wake: (() => void) | undefined;
-  #own: AsyncIterableIterator<LogRecord> | undefined;
+  #catchUpRecords: AsyncIterableIterator<LogRecord> | undefined;
   /** The last record that was returned or skipped. */
   #last: LogIndex;
   /**
@@ -215,11 +215,11 @@ class FeedReader implements FeedReading {
    */
   #done: LogIndex;
   /** Whether a call of next() is in progress. */
-  #isAsked = false;
-  readonly #wants: (fed: FedPoints) => boolean;
+  #isReading = false;
+  readonly #wants: (fed: SeriesFeedPoints) => boolean;
   readonly #release: () => void;
 
-  constructor(feed: SeriesFeed, from: LogIndex, wants: (fed: FedPoints) => boolean) {
+  constructor(feed: SeriesFeed, from: LogIndex, wants: (fed: SeriesFeedPoints) => boolean) {
     this.#feed = feed;
     this.#wants = wants;
     this.#last = logIndex(from - 1);
@@ -237,27 +237,27 @@ class FeedReader implements FeedReading {
   }
 
   get isUpToDate(): boolean {
-    return this.#isAsked && this.#isLive && this.#queue.length === 0;
+    return this.#isReading && this.#isLive && this.#queue.length === 0;
   }
 
   get position(): LogIndex {
     return this.isUpToDate ? logIndex(Math.max(this.#done, this.#feed.pumped)) : this.#done;
   }
 
-  [Symbol.asyncIterator](): AsyncIterableIterator<Fed> {
+  [Symbol.asyncIterator](): AsyncIterableIterator<SeriesFeedItem> {
     return this;
   }
 
-  async next(): Promise<IteratorResult<Fed>> {
-    this.#isAsked = true;
+  async next(): Promise<IteratorResult<SeriesFeedItem>> {
+    this.#isReading = true;
     try {
       return await this.#next();
     } finally {
-      this.#isAsked = false;
+      this.#isReading = false;
     }
   }
 
-  async #next(): Promise<IteratorResult<Fed>> {
+  async #next(): Promise<IteratorResult<SeriesFeedItem>> {
     for (;;) {
       this.#done = this.#last;
       const queued = this.#queue.shift();
@@ -266,20 +266,20 @@ class FeedReader implements FeedReading {
       if (this.#hasEnded) return { done: true, value: undefined };
       if (this.#isLive) await new Promise<void>((resolve) => (this.#wake = resolve));
       else {
-        const fed = await this.#readOwn();
+        const fed = await this.#readFromLog();
         if (fed !== undefined) return { done: false, value: fed };
       }
     }
   }
 
-  return(): Promise<IteratorResult<Fed>> {
+  return(): Promise<IteratorResult<SeriesFeedItem>> {
     this.#leave();
     this.ended(undefined);
     return Promise.resolve({ done: true, value: undefined });
   }
 
   /** Receives an item from the pump. */
-  take(fed: Fed): void {
+  take(fed: SeriesFeedItem): void {
     if (fed.index <= this.#last) return;
     if (!this.#isWanted(fed)) {
       if (this.#queue.length === 0) this.#last = fed.index;
@@ -287,7 +287,7 @@ class FeedReader implements FeedReading {
     }
     if (fed.kind === "points") this.#queuedBytes += fed.bytes;
     this.#queue.push(fed);
-    if (this.#queuedBytes > QUEUED_BYTES_MAX && this.#queue.length > 1) {
+    if (this.#queuedBytes > FEED_QUEUE_BYTES_MAX && this.#queue.length > 1) {
       // The queue is dropped: the reader continues in the log, which has the same writes.
       this.#queue = [];
       this.#queuedBytes = 0;
@@ -308,18 +308,18 @@ class FeedReader implements FeedReading {
     this.#hasEnded = true;
     this.#failure = failure;
     this.#release();
-    void this.#own?.return?.();
-    this.#own = undefined;
+    void this.#catchUpRecords?.return?.();
+    this.#catchUpRecords = undefined;
     this.#wake?.();
   }
 
-  #give(fed: Fed): Fed {
+  #give(fed: SeriesFeedItem): SeriesFeedItem {
     this.#last = fed.index;
     if (fed.kind === "points") this.#queuedBytes -= fed.bytes;
     return fed;
   }
 
-  #isWanted(fed: Fed): boolean {
+  #isWanted(fed: SeriesFeedItem): boolean {
     return fed.kind === "gap" || this.#wants(fed);
   }
 
@@ -332,16 +332,16 @@ class FeedReader implements FeedReading {
    * Reads one record directly from the log, or rejoins the pump. Returns undefined if that produced
    * no wanted item.
    */
-  async #readOwn(): Promise<Fed | undefined> {
+  async #readFromLog(): Promise<SeriesFeedItem | undefined> {
     if (this.#feed.join(this, this.#last)) {
       this.#isLive = true;
-      void this.#own?.return?.();
-      this.#own = undefined;
+      void this.#catchUpRecords?.return?.();
+      this.#catchUpRecords = undefined;
       return undefined;
     }
-    this.#own ??= this.#feed.records(logIndex(this.#last + 1));
+    this.#catchUpRecords ??= this.#feed.records(logIndex(this.#last + 1));
     try {
-      const { done, value } = await this.#own.next();
+      const { done, value } = await this.#catchUpRecords.next();
       if (done === true) {
         this.#hasEnded = true;
         return undefined;
@@ -351,7 +351,7 @@ class FeedReader implements FeedReading {
       return fed !== undefined && this.#isWanted(fed) ? fed : undefined;
     } catch (error) {
       if (!isCronosError(error, "OUT_OF_RANGE")) throw error;
-      this.#own = undefined;
+      this.#catchUpRecords = undefined;
       const fed = this.#feed.storedAfter(this.#last);
       this.#last = fed?.index ?? this.#feed.durableIndex;
       return fed !== undefined && this.#isWanted(fed) ? fed : undefined;
@@ -364,7 +364,7 @@ function bytesOf({ rows, values, texts }: WriteBatch): number {
   return rows * ROW_BYTES + values.length * VALUE_BYTES + ofTexts;
 }
 
-function pointsOf(record: LogRecord): Fed | undefined {
+function pointsOf(record: LogRecord): SeriesFeedItem | undefined {
   const batches: WriteBatch[] = [];
   const removals: Removal[] = [];
   let isBrought = false;
@@ -384,25 +384,32 @@ function pointsOf(record: LogRecord): Fed | undefined {
     deleteRange: () => {},
   });
   if (batches.length + removals.length === 0) return undefined;
-  return fedOf(record.index, batches, removals);
+  return feedItemOf(record.index, batches, removals);
 }
 
-function fedOf(
+function feedItemOf(
   index: LogIndex,
   batches: readonly WriteBatch[],
   removals: readonly Removal[] = [],
-): FedPoints {
+): SeriesFeedPoints {
   let bytes = batches.reduce((sum, batch) => sum + bytesOf(batch), 0);
   for (const { seriesIds } of removals) bytes += seriesIds.length * ROW_BYTES;
-  return { kind: "points", index, batches, removals, places: placesIn(batches, removals), bytes };
+  return {
+    kind: "points",
+    index,
+    batches,
+    removals,
+    places: affectedMeasurements(batches, removals),
+    bytes,
+  };
 }
 
 /** Returns the distinct pairs of retention policy and measurement in the batches and removals. */
-export function placesIn(
+export function affectedMeasurements(
   batches: readonly WriteBatch[],
   removals: readonly Removal[] = [],
-): FedPlace[] {
-  const places = new Map<string, FedPlace>();
+): MeasurementInPolicy[] {
+  const places = new Map<string, MeasurementInPolicy>();
   for (const { policyId, measurementId } of removals) {
     places.set(`${policyId} ${measurementId}`, { policyId, measurementId });
   }

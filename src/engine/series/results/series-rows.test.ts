@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QueryEvent, ResultSeries } from "./query-result.ts";
-import { GATHERED_ROWS_MAX, RowReader, collectedSeries, rowsOf } from "./series-rows.ts";
+import {
+  COLLECTED_ROWS_MAX,
+  RowReader,
+  collectResultSeries,
+  streamResultRows,
+} from "./series-rows.ts";
 
 const piece: ResultSeries = {
   name: "m",
@@ -45,10 +50,10 @@ test("RowReader accepts any column name, and converts only bigints that are time
   ]);
 });
 
-test("collectedSeries joins the chunks of a series", async () => {
+test("collectResultSeries joins the chunks of a series", async () => {
   const other = { ...piece, tags: [["host", "b"]] as const };
   const pieces = [rows({ ...piece, isPartial: true }), rows(piece), rows(other), end];
-  const found = await collectedSeries(events(...pieces));
+  const found = await collectResultSeries(events(...pieces));
   assert.deepEqual(
     found.map(({ tags, rows: all }) => [tags["host"], all.length]),
     [
@@ -58,18 +63,18 @@ test("collectedSeries joins the chunks of a series", async () => {
   );
 });
 
-test("collectedSeries rejects a result with too many rows", async () => {
-  const half = { ...piece, rows: Array.from({ length: GATHERED_ROWS_MAX / 2 }, () => [0n, 1]) };
+test("collectResultSeries rejects a result with too many rows", async () => {
+  const half = { ...piece, rows: Array.from({ length: COLLECTED_ROWS_MAX / 2 }, () => [0n, 1]) };
   const wide = rows({ ...half, columns: [], types: [], isPartial: true });
-  await assert.rejects(collectedSeries(events(wide, wide, rows(piece), end)), {
+  await assert.rejects(collectResultSeries(events(wide, wide, rows(piece), end)), {
     code: "TOO_LARGE",
     message: /more than 1000000 rows: iterate over them with rows\(\)/,
   });
 });
 
-test("rowsOf throws the error of a statement after its rows", async () => {
+test("streamResultRows throws the error of a statement after its rows", async () => {
   const failed: QueryEvent = { ...end, statementId: 1, error: "no", code: "TIMEOUT" };
-  const found = rowsOf(events(rows(piece), end, failed));
+  const found = streamResultRows(events(rows(piece), end, failed));
   assert.deepEqual((await found.next()).value, { time: 1, v: 1 });
   await assert.rejects(found.next(), {
     code: "TIMEOUT",

@@ -7,7 +7,7 @@ import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Cell, QueryEvent, ResultSeries } from "./query-result.ts";
 
 /** The maximum number of rows in a collected result. Larger results must be streamed. */
-export const GATHERED_ROWS_MAX = 1_000_000;
+export const COLLECTED_ROWS_MAX = 1_000_000;
 
 /** The form of times in rows: Unix ms as numbers, or ns since 1970 as bigints. */
 export type SeriesTimes = "ms" | "ns";
@@ -64,7 +64,7 @@ export class RowReader<Row> {
 }
 
 /** Yields the rows of all series. A statement's error is thrown after the rows that precede it. */
-export async function* rowsOf<Row>(
+export async function* streamResultRows<Row>(
   events: AsyncIterable<QueryEvent>,
   times?: SeriesTimes,
 ): AsyncGenerator<Row, undefined, undefined> {
@@ -76,21 +76,21 @@ export async function* rowsOf<Row>(
   return undefined;
 }
 
-interface GatheredSeries<Row> extends SeriesResult<Row> {
+interface CollectedSeries<Row> extends SeriesResult<Row> {
   readonly rows: Row[];
 }
 
 /**
  * Collects all series. Rejects if a statement fails, or with TOO_LARGE if there are too many rows.
  */
-export async function collectedSeries<Row>(
+export async function collectResultSeries<Row>(
   events: AsyncIterable<QueryEvent>,
   times?: SeriesTimes,
 ): Promise<readonly SeriesResult<Row>[]> {
   const reader = new RowReader<Row>(times);
-  const all: GatheredSeries<Row>[] = [];
+  const all: CollectedSeries<Row>[] = [];
   let gathered = 0;
-  let open: GatheredSeries<Row> | undefined;
+  let open: CollectedSeries<Row> | undefined;
   for await (const event of events) {
     if (event.kind === "end") {
       throwFailure(event);
@@ -98,8 +98,8 @@ export async function collectedSeries<Row>(
     }
     const { name, tags, columns, isPartial, rows } = event.series;
     gathered += rows.length;
-    if (gathered > GATHERED_ROWS_MAX) {
-      const most = `Result has more than ${GATHERED_ROWS_MAX} rows`;
+    if (gathered > COLLECTED_ROWS_MAX) {
+      const most = `Result has more than ${COLLECTED_ROWS_MAX} rows`;
       throw new CronosError("TOO_LARGE", `${most}: iterate over them with rows()`);
     }
     if (open === undefined) {

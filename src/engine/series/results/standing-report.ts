@@ -1,6 +1,6 @@
 /** Status reports and lag warnings for continuous queries, subscriptions, bindings and streams. */
 
-export interface StandingReport {
+export interface SeriesTaskReport {
   readonly kind: "continuous query" | "subscription" | "binding" | "stream";
   readonly database: string;
   /** The name of the definition, or the query text of a stream. */
@@ -16,13 +16,16 @@ export interface StandingReport {
   readonly error?: string | undefined;
 }
 
-export type StandingState = Omit<StandingReport, "kind" | "database" | "name">;
+export type SeriesTaskStatus = Omit<SeriesTaskReport, "kind" | "database" | "name">;
 
 /** Names a continuous query, subscription or binding with its database: `"q" on db`. */
-export type ShowDefined = (each: { readonly databaseId: number; readonly name: string }) => string;
+export type FormatDefinitionName = (each: {
+  readonly databaseId: number;
+  readonly name: string;
+}) => string;
 
 /** The lag at which a warning is logged. */
-export const LAG_LOGGED_MS = 60_000;
+export const LAG_WARNING_MS = 60_000;
 /**
  * The lag below which a task has caught up. It is above zero because timers fire late and points
  * keep arriving.
@@ -42,7 +45,7 @@ export class LagWarnings {
   }
 
   look(lagMs: number): void {
-    const isBehind = lagMs >= (this.#isBehind ? LAG_CAUGHT_UP_MS : LAG_LOGGED_MS);
+    const isBehind = lagMs >= (this.#isBehind ? LAG_CAUGHT_UP_MS : LAG_WARNING_MS);
     if (isBehind === this.#isBehind) return;
     this.#isBehind = isBehind;
     const seconds = Math.round(lagMs / 1000);

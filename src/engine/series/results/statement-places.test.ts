@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { statementReads } from "./statement-places.ts";
+import { sourcePredicateOf } from "./statement-places.ts";
 
 function select(text: string): SelectStatement {
   const [statement] = parseQuery(text);
@@ -13,10 +13,10 @@ function select(text: string): SelectStatement {
 
 const place = { database: "db", policy: "" };
 
-test("statementReads handles names, patterns, subqueries and joins", async () => {
+test("sourcePredicateOf handles names, patterns, subqueries and joins", async () => {
   const { models, a } = await openSeriesFixture();
   const reads = (text: string): boolean => {
-    return statementReads(select(text), place, models.catalog)(a.policyId, a.measurementId);
+    return sourcePredicateOf(select(text), place, models.catalog)(a.policyId, a.measurementId);
   };
   assert.equal(reads("SELECT v FROM cpu"), true);
   assert.equal(reads("SELECT v FROM mem"), false);
@@ -28,10 +28,10 @@ test("statementReads handles names, patterns, subqueries and joins", async () =>
   assert.throws(() => reads("SELECT v FROM db.x.cpu"), /retention policy not found: x/);
 });
 
-test("statementReads notices new measurements and dropped databases", async () => {
+test("sourcePredicateOf notices new measurements and dropped databases", async () => {
   const { shard, models, a } = await openSeriesFixture();
   const { catalog } = models;
-  const reads = statementReads(select("SELECT v FROM /./"), place, catalog);
+  const reads = sourcePredicateOf(select("SELECT v FROM /./"), place, catalog);
   const made = await shard.execute((tx) => {
     return catalog.ensureMeasurement(tx, catalog.needDatabase("db"), "mem");
   });

@@ -13,18 +13,18 @@ import { wholeFrom } from "../../../models/series/catalog/retention-policy.ts";
 import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 
 /** Returns true if a statement reads this measurement in this retention policy. */
-export type Reads = (policyId: number, measurementId: number) => boolean;
+export type SourcePredicate = (policyId: number, measurementId: number) => boolean;
 
 /**
  * The database and retention policy for sources that name none. The policy "" means the default
  * policy.
  */
-export interface StatementPlace {
+export interface StatementDefaults {
   readonly database: string;
   readonly policy: string;
 }
 
-interface NamedPlace {
+interface ResolvedSource {
   readonly policyId: number;
   readonly isNamed: (name: string) => boolean;
 }
@@ -34,13 +34,13 @@ interface NamedPlace {
  * follows changes of the catalog. Throws NOT_FOUND if a database or policy does not exist now; if
  * one is dropped later, it just stops matching.
  */
-export function statementReads(
+export function sourcePredicateOf(
   statement: SelectStatement,
-  place: StatementPlace,
+  place: StatementDefaults,
   catalog: Catalog,
-): Reads {
+): SourcePredicate {
   const sources = measurementsIn(statement.sources);
-  let places = sources.map((source) => namedPlace(source, place, catalog));
+  let places = sources.map((source) => resolveSource(source, place, catalog));
   let { generation } = catalog;
   /**
    * A cache of the policies in which each measurement is read. A measurement's name never changes.
@@ -50,7 +50,7 @@ export function statementReads(
     if (catalog.generation !== generation) {
       ({ generation } = catalog);
       known.clear();
-      places = placesLeft(sources, place, catalog);
+      places = resolveExistingSources(sources, place, catalog);
     }
     let policies = known.get(measurementId);
     if (policies === undefined) {
@@ -67,11 +67,11 @@ export function statementReads(
  */
 export function policyIdsOf(
   statement: SelectStatement,
-  place: StatementPlace,
+  place: StatementDefaults,
   catalog: Catalog,
 ): number[] {
   return measurementsIn(statement.sources).map((source) => {
-    return namedPlace(source, place, catalog).policyId;
+    return resolveSource(source, place, catalog).policyId;
   });
 }
 
@@ -79,9 +79,9 @@ export function policyIdsOf(
  * Returns the earliest time from which retention has not removed points of any source. Times are in
  * Unix nanoseconds.
  */
-export function keptFrom(
+export function sourcesRetainedFrom(
   { sources }: SelectStatement,
-  place: StatementPlace,
+  place: StatementDefaults,
   { catalog, now }: { readonly catalog: Catalog; readonly now: bigint },
 ): bigint {
   let kept = TIME_MIN;
@@ -109,7 +109,11 @@ export function measurementsIn(sources: readonly Source[]): Measurement[] {
   });
 }
 
-function namedPlace(source: Measurement, place: StatementPlace, catalog: Catalog): NamedPlace {
+function resolveSource(
+  source: Measurement,
+  place: StatementDefaults,
+  catalog: Catalog,
+): ResolvedSource {
   const databaseName = source.database === "" ? place.database : source.database;
   if (databaseName === "") throw new QueryError("database name required");
   const inherits = source.policy === "" && source.database === "";
@@ -123,10 +127,12 @@ function namedPlace(source: Measurement, place: StatementPlace, catalog: Catalog
   return { policyId: policy.id, isNamed: (other) => pattern.test(other) };
 }
 
-function placesLeft(
+function resolveExistingSources(
   sources: readonly Measurement[],
-  place: StatementPlace,
+  place: StatementDefaults,
   catalog: Catalog,
-): NamedPlace[] {
-  return sources.flatMap((source) => orUndefined(() => namedPlace(source, place, catalog)) ?? []);
+): ResolvedSource[] {
+  return sources.flatMap(
+    (source) => orUndefined(() => resolveSource(source, place, catalog)) ?? [],
+  );
 }

@@ -6,36 +6,36 @@
 import { getOrCreate } from "../../../base/maps.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { fromBinaryString } from "../../auth/binary.ts";
-import { requirementsOf } from "../access/series-privileges.ts";
-import type { Requirement } from "../access/series-privileges.ts";
+import { requiredPrivileges } from "../access/series-privileges.ts";
+import type { RequiredPrivilege } from "../access/series-privileges.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 
-export type WorkKind = "continuous query" | "subscription" | "binding";
+export type SeriesTaskKind = "continuous query" | "subscription" | "binding";
 
-export interface WorkNeeds {
-  readonly privileges: readonly Requirement[];
+export interface SeriesTaskRequirements {
+  readonly privileges: readonly RequiredPrivilege[];
   /** The topic that a binding consumes. */
   readonly topic?: string;
 }
 
-export interface WorkPermissions {
+export interface SeriesTaskPermissions {
   /**
    * Returns why a task may not run as this user, or undefined if it may. The user's name is a
    * binary string.
    */
-  refusal(user: string, needs: WorkNeeds): string | undefined;
+  refusal(user: string, needs: SeriesTaskRequirements): string | undefined;
   /** Reports every change that may affect refusal(). Returns the function that unsubscribes. */
   onChange(listener: () => void): () => void;
 }
 
 /** Identifies the definition of a task. */
-export interface WorkPlace {
+export interface SeriesTaskId {
   readonly databaseId: number;
   readonly name: string;
 }
 
 /** The extra columns that SHOW statements display for a task. */
-export interface WorkState {
+export interface SeriesTaskOwnerStatus {
   /** The owner's name, or undefined if the task runs as the server. */
   readonly user: string | undefined;
   /** Either "running", or "stopped: " followed by the reason. */
@@ -44,32 +44,34 @@ export interface WorkState {
 
 type Models = Pick<SeriesModels, "catalog" | "continuousQueries" | "subscriptions" | "bindings">;
 
-export class WorkUsers {
+export class SeriesTaskOwners {
   readonly #models: Models;
-  readonly #rights: Pick<WorkPermissions, "refusal">;
+  readonly #permissions: Pick<SeriesTaskPermissions, "refusal">;
   readonly #warn: (message: string) => void;
   /** The required permissions, cached by statement text until a definition changes. */
-  readonly #needs = new Map<string, WorkNeeds>();
+  readonly #needs = new Map<string, SeriesTaskRequirements>();
   /** The tasks that were already logged as stopped. */
-  #told: ReadonlySet<string> = new Set();
+  #loggedAsStopped: ReadonlySet<string> = new Set();
 
   constructor(options: {
     readonly models: Models;
-    readonly rights: Pick<WorkPermissions, "refusal">;
+    readonly rights: Pick<SeriesTaskPermissions, "refusal">;
     readonly warn: (message: string) => void;
   }) {
     this.#models = options.models;
-    this.#rights = options.rights;
+    this.#permissions = options.rights;
     this.#warn = options.warn;
   }
 
   /** Returns why a task may not run, or undefined if it may run or no longer exists. */
-  refusal(kind: WorkKind, place: WorkPlace): string | undefined {
+  refusal(kind: SeriesTaskKind, place: SeriesTaskId): string | undefined {
     const user = this.#userOf(kind, place);
-    return user === undefined ? undefined : this.#rights.refusal(user, this.#needsOf(kind, place));
+    return user === undefined
+      ? undefined
+      : this.#permissions.refusal(user, this.#needsOf(kind, place));
   }
 
-  state(kind: WorkKind, place: WorkPlace): WorkState {
+  state(kind: SeriesTaskKind, place: SeriesTaskId): SeriesTaskOwnerStatus {
     const user = this.#userOf(kind, place);
     const refusal = this.refusal(kind, place);
     return {
@@ -96,15 +98,15 @@ export class WorkUsers {
       }
     }
     for (const [title, refusal] of stopped) {
-      if (!this.#told.has(title)) this.#warn(`Stopped ${title}: ${refusal}`);
+      if (!this.#loggedAsStopped.has(title)) this.#warn(`Stopped ${title}: ${refusal}`);
     }
-    for (const title of this.#told) {
+    for (const title of this.#loggedAsStopped) {
       if (running.has(title)) this.#warn(`Resumed ${title}`);
     }
-    this.#told = new Set(stopped.keys());
+    this.#loggedAsStopped = new Set(stopped.keys());
   }
 
-  #all(): readonly (readonly [WorkKind, readonly WorkPlace[]])[] {
+  #all(): readonly (readonly [SeriesTaskKind, readonly SeriesTaskId[]])[] {
     const { continuousQueries, subscriptions, bindings } = this.#models;
     return [
       ["continuous query", continuousQueries.list()],
@@ -113,7 +115,7 @@ export class WorkUsers {
     ];
   }
 
-  #userOf(kind: WorkKind, { databaseId, name }: WorkPlace): string | undefined {
+  #userOf(kind: SeriesTaskKind, { databaseId, name }: SeriesTaskId): string | undefined {
     const { continuousQueries, subscriptions, bindings } = this.#models;
     switch (kind) {
       case "continuous query":
@@ -125,7 +127,7 @@ export class WorkUsers {
     }
   }
 
-  #needsOf(kind: WorkKind, place: WorkPlace): WorkNeeds {
+  #needsOf(kind: SeriesTaskKind, place: SeriesTaskId): SeriesTaskRequirements {
     const { continuousQueries, bindings } = this.#models;
     if (kind === "subscription") {
       return { privileges: [{ privilege: "READ", database: this.#databaseName(place) }] };
@@ -135,16 +137,16 @@ export class WorkUsers {
     return getOrCreate(this.#needs, text, () => needsOfText(text));
   }
 
-  #databaseName({ databaseId }: WorkPlace): string {
+  #databaseName({ databaseId }: SeriesTaskId): string {
     return this.#models.catalog.databases.find(({ id }) => id === databaseId)?.name ?? "";
   }
 }
 
-function needsOfText(text: string): WorkNeeds {
+function needsOfText(text: string): SeriesTaskRequirements {
   const [statement] = parseQuery(text);
   if (statement?.kind === "create binding") {
     const { database, topic } = statement;
     return { privileges: [{ privilege: "WRITE", database }], topic };
   }
-  return { privileges: statement === undefined ? [] : requirementsOf(statement) };
+  return { privileges: statement === undefined ? [] : requiredPrivileges(statement) };
 }

@@ -5,7 +5,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { openSeriesModels } from "../state/series-models.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { SeriesWriteService } from "./write-service.ts";
-import type { WriteLines } from "./write-service.ts";
+import type { LineWriteRequest } from "./write-service.ts";
 
 const hour = 3_600_000_000_000n;
 
@@ -13,7 +13,7 @@ async function openWrites(headBytesMax = 2 ** 26): Promise<{
   readonly models: SeriesModels;
   readonly service: SeriesWriteService;
   readonly shard: Awaited<ReturnType<typeof openTestShard>>["shard"];
-  write(lines: string, options?: Partial<WriteLines>): Promise<string>;
+  write(lines: string, options?: Partial<LineWriteRequest>): Promise<string>;
 }> {
   const { shard, clock } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const models = openSeriesModels(shard, {

@@ -43,7 +43,7 @@ const SLICE_MS = 6;
 const eol = Buffer.from("\n");
 const rollBack = new CronosError("INVALID_ARGUMENT", "The lines were only tried");
 
-export interface WriteLines {
+export interface LineWriteRequest {
   readonly database: string;
   /** The name of the retention policy. If it is empty or omitted, the default policy is used. */
   readonly policy?: string;
@@ -67,22 +67,25 @@ export interface WriteLines {
  * Passes a body to another process for parsing, or falls back to `writeHere`. See
  * points/direct-writes.ts.
  */
-export type WriteElsewhere = (source: LineSource, writeHere: () => Promise<void>) => Promise<void>;
+export type OffloadLineWrite = (
+  source: LineSource,
+  writeHere: () => Promise<void>,
+) => Promise<void>;
 
-export type WatchWrite = (
+export type LineWriteWatcher = (
   lines: Uint8Array,
   at: { readonly databaseId: number; readonly policy: string },
 ) => void;
 
 export class SeriesWriteService {
   /** Offloads bodies to other processes. It is set only if there are several shards. */
-  elsewhere: WriteElsewhere | undefined;
+  elsewhere: OffloadLineWrite | undefined;
   readonly writer: LineWriter;
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #models: SeriesModels;
   readonly #batch = new BatchBuilder();
-  #watcher: WatchWrite | undefined;
+  #watcher: LineWriteWatcher | undefined;
 
   constructor(options: {
     readonly shard: Shard;
@@ -110,7 +113,7 @@ export class SeriesWriteService {
    * NOT_FOUND for an unknown database or policy. If the shard fails, some lines may have been
    * stored.
    */
-  write(request: WriteLines | Promise<WriteLines>): Promise<WriteReport> {
+  write(request: LineWriteRequest | Promise<LineWriteRequest>): Promise<WriteReport> {
     return this.#shard.longWrites.run(() => {
       // Writes run in the order in which they were requested.
       if (!(request instanceof Promise)) return this.#write(request);
@@ -123,7 +126,7 @@ export class SeriesWriteService {
    * whether it stored the body.
    */
   writeHeld(
-    request: WriteLines,
+    request: LineWriteRequest,
     write: (source: LineSource) => Promise<boolean>,
   ): Promise<WriteReport | undefined> {
     return this.#shard.longWrites.run(async () => {
@@ -136,11 +139,11 @@ export class SeriesWriteService {
    * Sets the function that receives every body passed to write(), including its comments. It
    * replaces any earlier watcher.
    */
-  watch(watcher: WatchWrite): void {
+  watch(watcher: LineWriteWatcher): void {
     this.#watcher = watcher;
   }
 
-  async #write(request: WriteLines): Promise<WriteReport> {
+  async #write(request: LineWriteRequest): Promise<WriteReport> {
     const source = this.#source(request);
     this.#watcher?.(source.bytes, { databaseId: source.database.id, policy: source.policy.name });
     if (request.isAllOrNothing === true) return this.#writeAll(source);
@@ -233,7 +236,7 @@ export class SeriesWriteService {
   }
 
   /** Writes lines in a running operation. Throws NOT_FOUND for an unknown database or policy. */
-  writeIn(tx: Transaction, request: WriteLines): WriteReport {
+  writeIn(tx: Transaction, request: LineWriteRequest): WriteReport {
     const source = this.#source(request);
     for (let at = 0; at < source.bytes.length;) {
       // Each slice needs its own batch, because none is committed until the operation ends.
@@ -247,7 +250,7 @@ export class SeriesWriteService {
    * Like writeIn(), for a later operation. The database is looked up now, so the lines cannot reach
    * one that was created after the caller's permissions were checked.
    */
-  prepare(request: WriteLines): (tx: Transaction) => WriteReport {
+  prepare(request: LineWriteRequest): (tx: Transaction) => WriteReport {
     const target = this.#source(request);
     return (tx) => {
       this.#checkStillThere(target);
@@ -282,7 +285,12 @@ export class SeriesWriteService {
     });
   }
 
-  #source({ database: name, policy: policyName, precision: unit, lines }: WriteLines): LineSource {
+  #source({
+    database: name,
+    policy: policyName,
+    precision: unit,
+    lines,
+  }: LineWriteRequest): LineSource {
     const { catalog } = this.#models;
     const database = catalog.needDatabase(name);
     const policy = catalog.needPolicy(database, policyName);

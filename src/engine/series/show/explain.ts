@@ -26,7 +26,7 @@ import { prepareSelect } from "../../../influxql/select/run/prepare-select.ts";
 import { findSeries } from "../../../influxql/select/plan/series-finder.ts";
 import { partsOf } from "../../../influxql/walk.ts";
 import { HOUR_NS_BIG, TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
-import { askOwners } from "../points/point-views.ts";
+import { callOwningShards } from "../points/point-views.ts";
 import type { PointViews } from "../points/point-views.ts";
 
 export interface ExplainContext {
@@ -172,7 +172,7 @@ async function addCost(
   const isField = (name: string): boolean => info.fields.some((field) => field.name === name);
   const ids = findSeries(compiled.condition, { data: select.data, info, isField });
   const read = { policyId, measurementId, fieldIds, startHours: touched, from, to };
-  const costs = await askOwners(views, ids, (shard, seriesIds) => {
+  const costs = await callOwningShards(views, ids, (shard, seriesIds) => {
     return views.ask(shard, "cost", { ...read, seriesIds });
   });
   for (const each of costs) {

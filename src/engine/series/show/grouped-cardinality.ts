@@ -9,13 +9,13 @@ import { expandDimensions } from "../../../influxql/select/plan/expand.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Tag } from "../../../models/series/index/series-tags.ts";
-import { table } from "../results/query-result.ts";
+import { resultTable } from "../results/query-result.ts";
 import { seriesInRange } from "../state/series-in-range.ts";
-import type { ShowState } from "../state/series-state.ts";
+import type { ShowContext } from "../state/series-state.ts";
 import { compareNames } from "../state/series-state.ts";
-import { chosen, keyTester } from "./show-schema.ts";
-import type { Tables } from "./show-schema.ts";
-import { STEP_ITEMS } from "../state/steps.ts";
+import { selectedMeasurements, tagKeyPredicate } from "./show-schema.ts";
+import type { ShowResultSteps } from "./show-schema.ts";
+import { ITEMS_PER_STEP } from "../state/steps.ts";
 
 type Statement = StatementOf<"show cardinality">;
 
@@ -29,16 +29,16 @@ interface Group {
 export function* groupedCardinality(
   statement: Statement,
   dimensions: readonly string[],
-  state: ShowState,
-): Tables {
+  state: ShowContext,
+): ShowResultSteps {
   const { of, condition } = statement;
   const namesOf = counted(statement);
   const strict = { ...state, needsTag: of === "tag values" };
   let groups = new Map<string, Group>();
-  for (const measurement of chosen(statement, state)) {
+  for (const measurement of selectedMeasurements(statement, state)) {
     const ids = yield* seriesInRange(measurement, condition, strict);
     for (let i = 0; i < ids.length; i++) {
-      if (i % STEP_ITEMS === 0) yield undefined;
+      if (i % ITEMS_PER_STEP === 0) yield undefined;
       const id = ids[i] as number;
       const tags = state.models.index.tagsOf(state.view, measurement.id, id) ?? [];
       const group = groupOf(groups, dimensions, tags);
@@ -53,7 +53,7 @@ export function* groupedCardinality(
 }
 
 /** Returns the tags that the statement groups by, which may be none. */
-export function dimensionsOf(statement: Statement, state: ShowState): string[] {
+export function dimensionsOf(statement: Statement, state: ShowContext): string[] {
   if (statement.dimensions.length === 0) return [];
   const isTag = ({ kind }: Expression): boolean =>
     kind === "reference" || kind === "wildcard" || kind === "regex";
@@ -61,7 +61,7 @@ export function dimensionsOf(statement: Statement, state: ShowState): string[] {
     throw seriesError("INVALID_ARGUMENT", "only time and tag dimensions allowed");
   }
   const tags = new Set<string>();
-  for (const { id } of chosen(statement, state)) {
+  for (const { id } of selectedMeasurements(statement, state)) {
     for (const key of state.models.index.tagKeys(state.view, id)) tags.add(key);
   }
   return expandDimensions(statement.dimensions, { fields: new Map(), tags });
@@ -84,7 +84,7 @@ function counted({ of, filter }: Statement): NamesOf | undefined {
     case "tag key":
       return (_measurement, tags) => tags.map(([key]) => key);
     case "tag values": {
-      const takes = keyTester(filter);
+      const takes = tagKeyPredicate(filter);
       return (_measurement, tags) => tags.flatMap(([key, value]) => (takes(key) ? [value] : []));
     }
   }
@@ -103,9 +103,9 @@ function groupOf(
 }
 
 /** Yields a table for each group with a nonzero count, ordered by tags. */
-function* tablesOf(groups: ReadonlyMap<string, Group>, name: string): Tables {
+function* tablesOf(groups: ReadonlyMap<string, Group>, name: string): ShowResultSteps {
   for (const [, { tags, seen, count }] of [...groups].toSorted(([a], [b]) => compareNames(a, b))) {
     const total = count + seen.size;
-    if (total > 0) yield { ...table(["count"], [[total]], name), tags };
+    if (total > 0) yield { ...resultTable(["count"], [[total]], name), tags };
   }
 }

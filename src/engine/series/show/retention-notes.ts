@@ -5,19 +5,22 @@ import { printTime } from "../../../influxql/print-expression.ts";
 import { quoteName } from "../../../influxql/quote.ts";
 import { expiryOf } from "../../../models/series/catalog/retention-grace.ts";
 import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
-import type { Message } from "../results/query-result.ts";
+import type { StatementMessage } from "../results/query-result.ts";
 import { databaseOf } from "../state/series-state.ts";
-import type { SeriesState } from "../state/series-state.ts";
+import type { SeriesStatementContext } from "../state/series-state.ts";
 
 /**
  * Returns a warning for each shortened policy that is still in its grace period. Only ALTER
  * RETENTION POLICY and SHOW RETENTION POLICIES get warnings.
  */
-export function retentionNotes(statement: Statement, state: SeriesState): Message[] {
+export function retentionWarnings(
+  statement: Statement,
+  state: SeriesStatementContext,
+): StatementMessage[] {
   const { kind } = statement;
   if (kind !== "alter retention policy" && kind !== "show retention policies") return [];
   const { name: database, policies } = databaseOf(state, statement.database);
-  const notes: Message[] = [];
+  const notes: StatementMessage[] = [];
   for (const policy of policies) {
     const { grace, windowHours } = policy;
     if (grace === undefined || grace.until <= state.now) continue;

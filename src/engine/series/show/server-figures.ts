@@ -8,7 +8,7 @@ import type { SeriesModels } from "../state/series-models.ts";
 import type { StatsModule } from "./show-server.ts";
 
 /** Returns the statistics of each module, ordered by module name. */
-export function statisticsOf(
+export function seriesStatistics(
   { catalog, index, storage, subscriptions }: SeriesModels,
   registry: QueryRegistry,
 ): readonly StatsModule[] {
@@ -36,7 +36,7 @@ export function statisticsOf(
   ];
 }
 
-export function diagnosticsOf(clock: Clock): readonly StatsModule[] {
+export function serverDiagnostics(clock: Clock): readonly StatsModule[] {
   const uptime = goDuration(BigInt(Math.floor(clock.monotonic() * 1000)) * 1000n);
   const values = new Map([
     ["currentTime", printTime(BigInt(clock.now()) * 1_000_000n)],

@@ -5,20 +5,28 @@
 import type { StatementOf } from "../../../influxql/ast.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { dimensionsOf, groupedCardinality } from "./grouped-cardinality.ts";
-import { onlyOfTags } from "../state/match-series.ts";
+import { withFieldComparisonsFalse } from "../state/match-series.ts";
 import type { ResultSeries } from "../results/query-result.ts";
-import { table } from "../results/query-result.ts";
+import { resultTable } from "../results/query-result.ts";
 import { seriesInRange } from "../state/series-in-range.ts";
 import { databaseOf } from "../state/series-state.ts";
-import type { ShowState } from "../state/series-state.ts";
-import { chosen, hasSeries, keysWith, refuseTime, tagKeysWith, tagPairs } from "./show-schema.ts";
-import type { Tables } from "./show-schema.ts";
+import type { ShowContext } from "../state/series-state.ts";
+import {
+  selectedMeasurements,
+  hasSeries,
+  tagKeysOfMatchingSeries,
+  rejectTimeCondition,
+  filterTagKeys,
+  tagPairs,
+} from "./show-schema.ts";
+import type { ShowResultSteps } from "./show-schema.ts";
 import type { Steps } from "../state/steps.ts";
 
 type Statement = StatementOf<"show cardinality">;
 
-export function* showCardinality(asked: Statement, state: ShowState): Tables {
-  const condition = asked.condition === undefined ? undefined : onlyOfTags(asked.condition);
+export function* showCardinality(asked: Statement, state: ShowContext): ShowResultSteps {
+  const condition =
+    asked.condition === undefined ? undefined : withFieldComparisonsFalse(asked.condition);
   const statement = { ...asked, condition };
   const { of, isExact, sources, dimensions, limit, offset } = statement;
   const asksAll = sources.length === 0 && condition === undefined && dimensions.length === 0;
@@ -27,7 +35,7 @@ export function* showCardinality(asked: Statement, state: ShowState): Tables {
   if (canEstimate && isPlain && !isExact) return yield* estimate(statement, state);
   if (of !== "tag values") {
     const exact = of === "field key" ? "" : " EXACT";
-    refuseTime(condition, `SHOW ${of.toUpperCase()}${exact} CARDINALITY`);
+    rejectTimeCondition(condition, `SHOW ${of.toUpperCase()}${exact} CARDINALITY`);
   }
   const groupedBy = dimensionsOf(statement, state);
   // Each table has only one row, so any offset skips everything.
@@ -35,32 +43,36 @@ export function* showCardinality(asked: Statement, state: ShowState): Tables {
   if (groupedBy.length > 0) return yield* groupedCardinality(statement, groupedBy, state);
   if (of === "measurement") {
     let count = 0;
-    for (const each of chosen(statement, state)) {
+    for (const each of selectedMeasurements(statement, state)) {
       yield undefined;
       if (yield* hasSeries(each, condition, state)) count++;
     }
-    if (count > 0) yield table(["count"], [[count]]);
+    if (count > 0) yield resultTable(["count"], [[count]]);
     return;
   }
-  for (const measurement of chosen(statement, state)) {
+  for (const measurement of selectedMeasurements(statement, state)) {
     yield undefined;
     const count = yield* countOf(measurement, statement, state);
-    if (count > 0) yield table(["count"], [[count]], measurement.name);
+    if (count > 0) yield resultTable(["count"], [[count]], measurement.name);
   }
 }
 
-function estimate({ of, database: on }: Statement, state: ShowState): ResultSeries[] {
+function estimate({ of, database: on }: Statement, state: ShowContext): ResultSeries[] {
   const { catalog, index } = state.models;
   const columns = ["cardinality estimation"];
   const name = on === "" ? state.database : on;
-  if (name !== "" && catalog.database(name) === undefined) return [table(columns, [[0]])];
+  if (name !== "" && catalog.database(name) === undefined) return [resultTable(columns, [[0]])];
   const measurements = [...catalog.measurements(databaseOf(state, on))];
-  if (of === "measurement") return [table(columns, [[measurements.length]])];
+  if (of === "measurement") return [resultTable(columns, [[measurements.length]])];
   const count = measurements.reduce((sum, { id }) => sum + index.seriesCount(id), 0);
-  return [table(columns, [[count]])];
+  return [resultTable(columns, [[count]])];
 }
 
-function* countOf(measurement: Measurement, statement: Statement, state: ShowState): Steps<number> {
+function* countOf(
+  measurement: Measurement,
+  statement: Statement,
+  state: ShowContext,
+): Steps<number> {
   const { of, condition, filter } = statement;
   switch (of) {
     case "series":
@@ -68,12 +80,12 @@ function* countOf(measurement: Measurement, statement: Statement, state: ShowSta
         ? state.models.index.seriesCount(measurement.id)
         : (yield* seriesInRange(measurement, condition, state)).length;
     case "tag key":
-      return (yield* keysWith(measurement, condition, state)).length;
+      return (yield* tagKeysOfMatchingSeries(measurement, condition, state)).length;
     case "tag values": {
       if (filter === undefined) return 0;
       // The values of a single tag are already distinct and may be numerous, so the set is used
       // only for several tags.
-      const hasSeveral = tagKeysWith(measurement, filter, state).length > 1;
+      const hasSeveral = filterTagKeys(measurement, filter, state).length > 1;
       const values = new Set<string>();
       let count = 0;
       const strict = { ...state, needsTag: true };

@@ -13,10 +13,15 @@ import {
 } from "../../../models/series/catalog/shard-groups.ts";
 import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { table } from "../results/query-result.ts";
-import { compareNames, databaseOf, limited, measurementsOf } from "../state/series-state.ts";
-import type { ShowState } from "../state/series-state.ts";
-import type { Tables } from "./show-schema.ts";
+import { resultTable } from "../results/query-result.ts";
+import {
+  compareNames,
+  databaseOf,
+  applyLimitAndOffset,
+  measurementsOf,
+} from "../state/series-state.ts";
+import type { ShowContext } from "../state/series-state.ts";
+import type { ShowResultSteps } from "./show-schema.ts";
 
 const columns = ["fieldKey", "fieldType", "retentionPolicy", "startTime", "endTime"];
 /** The range of all valid timestamps, in seconds. */
@@ -30,8 +35,8 @@ interface Span {
 
 export function* showFieldTypes(
   statement: StatementOf<"show field keys">,
-  state: ShowState,
-): Tables {
+  state: ShowContext,
+): ShowResultSteps {
   const database = databaseOf(state, statement.database);
   for (const measurement of measurementsOf(state, database, statement.sources)) {
     const rows: (string | null)[][] = measurement.newestFields
@@ -44,8 +49,8 @@ export function* showFieldTypes(
       yield undefined;
     }
     rows.sort((a, b) => compareNames(a[0] ?? "", b[0] ?? ""));
-    const shown = limited(rows, statement);
-    if (shown.length > 0) yield table(columns, shown, measurement.name);
+    const shown = applyLimitAndOffset(rows, statement);
+    if (shown.length > 0) yield resultTable(columns, shown, measurement.name);
   }
 }
 

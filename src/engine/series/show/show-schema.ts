@@ -14,22 +14,27 @@ import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { intersectIds } from "../../../models/series/index/series-ids.ts";
 import { SeriesKeyWriter, textOf } from "../../../models/series/index/series-tags.ts";
 import { matchMeasurement } from "../state/match-measurement.ts";
-import { aboutTags, mentionsTime, regexTester } from "../state/match-series.ts";
-import { FirstTexts } from "../results/first-texts.ts";
+import { withoutFieldEqualities, mentionsTime, regexTester } from "../state/match-series.ts";
+import { SmallestStrings } from "../results/first-texts.ts";
 import type { ResultSeries } from "../results/query-result.ts";
-import { table } from "../results/query-result.ts";
-import { formsOf, groupSpan } from "../state/measurement-fields.ts";
-import { compareNames, databaseOf, limited, measurementsOf } from "../state/series-state.ts";
-import type { ShowState } from "../state/series-state.ts";
+import { resultTable } from "../results/query-result.ts";
+import { fieldTypesInSpan, shardGroupsInRange } from "../state/measurement-fields.ts";
+import {
+  compareNames,
+  databaseOf,
+  applyLimitAndOffset,
+  measurementsOf,
+} from "../state/series-state.ts";
+import type { ShowContext } from "../state/series-state.ts";
 import { seriesInRange } from "../state/series-in-range.ts";
 import type { Steps } from "../state/steps.ts";
-import { STEP_ITEMS } from "../state/steps.ts";
+import { ITEMS_PER_STEP } from "../state/steps.ts";
 
 /**
  * The lazily computed result of a SHOW statement. An undefined item marks a point where the query
  * may pause.
  */
-export type Tables = Iterable<ResultSeries | undefined>;
+export type ShowResultSteps = Iterable<ResultSeries | undefined>;
 
 /** The number of rows in one chunk of a table. */
 const PIECE_ROWS = 1000;
@@ -44,7 +49,7 @@ function* pieces(
   columns: readonly string[],
   groups: RowGroups,
   { limit, offset, name = "" }: Cut,
-): Tables {
+): ShowResultSteps {
   const end = limit > 0 ? offset + limit : Number.POSITIVE_INFINITY;
   let piece: (readonly string[])[] = [];
   let place = 0;
@@ -52,7 +57,7 @@ function* pieces(
     const last = Math.min(group.length, end - place);
     for (let i = Math.max(0, offset - place); i < last; i++) {
       if (piece.length === PIECE_ROWS) {
-        yield { ...table(columns, piece, name), isPartial: true };
+        yield { ...resultTable(columns, piece, name), isPartial: true };
         piece = [];
       }
       piece.push(group[i] as readonly string[]);
@@ -61,7 +66,7 @@ function* pieces(
     if (place >= end) break;
     yield undefined;
   }
-  if (piece.length > 0) yield table(columns, piece, name);
+  if (piece.length > 0) yield resultTable(columns, piece, name);
 }
 
 interface Cut {
@@ -72,14 +77,14 @@ interface Cut {
 
 export function* showMeasurements(
   statement: StatementOf<"show measurements">,
-  state: ShowState,
-): Tables {
+  state: ShowContext,
+): ShowResultSteps {
   const { condition, filter } = statement;
   const name = statement.database === "" ? state.database : statement.database;
   // InfluxDB 1.x returns an empty result for an unknown database.
   if (name !== "" && state.models.catalog.database(name) === undefined) return;
   const database = databaseOf(state, statement.database);
-  refuseTime(condition, "SHOW MEASUREMENTS");
+  rejectTimeCondition(condition, "SHOW MEASUREMENTS");
   const named = measurementsOf(state, database, filter === undefined ? [] : [filter]);
   const rows = measurementRows(named, condition, state);
   const columns = ["name", ...(named.some(isDescribed) ? aboutColumns : [])];
@@ -97,7 +102,7 @@ function isDescribed({ about }: Measurement): boolean {
 function* measurementRows(
   measurements: readonly Measurement[],
   condition: Expression | undefined,
-  state: ShowState,
+  state: ShowContext,
 ): RowGroups {
   const hasDescriptions = measurements.some(isDescribed);
   for (const each of measurements) {
@@ -115,52 +120,55 @@ function* measurementRows(
 export function* hasSeries(
   measurement: Measurement,
   condition: Expression | undefined,
-  state: ShowState & { readonly needsTag?: boolean },
+  state: ShowContext & { readonly needsTag?: boolean },
 ): Steps<boolean> {
   if (condition === undefined) return true;
   return (yield* seriesInRange(measurement, condition, state)).length > 0;
 }
 
 /** Throws InfluxDB 1.x's error if the condition refers to time. */
-export function refuseTime(condition: Expression | undefined, what: string): void {
+export function rejectTimeCondition(condition: Expression | undefined, what: string): void {
   if (!mentionsTime(condition)) return;
   throw seriesError("INVALID_ARGUMENT", `${what} doesn't support time in WHERE clause`);
 }
 
-export function* showSeries(statement: StatementOf<"show series">, state: ShowState): Tables {
+export function* showSeries(
+  statement: StatementOf<"show series">,
+  state: ShowContext,
+): ShowResultSteps {
   const { limit, offset } = statement;
-  const keys = new FirstTexts(limit > 0 ? offset + limit : Number.POSITIVE_INFINITY);
-  const condition = aboutTags(statement.condition);
-  for (const measurement of chosen(statement, state)) {
+  const keys = new SmallestStrings(limit > 0 ? offset + limit : Number.POSITIVE_INFINITY);
+  const condition = withoutFieldEqualities(statement.condition);
+  for (const measurement of selectedMeasurements(statement, state)) {
     const { index } = state.models;
     const writer = new SeriesKeyWriter(measurement.name);
     let seen = 0;
     if (condition === undefined) {
       for (const tags of index.tagsOfAll(state.view, measurement.id)) {
         keys.add(writer.write(tags));
-        if (++seen % STEP_ITEMS === 0) yield;
+        if (++seen % ITEMS_PER_STEP === 0) yield;
       }
       continue;
     }
     const ids = yield* seriesInRange(measurement, condition, state);
     for (const id of ids) {
       keys.add(writer.write(index.binaryTagsOf(state.view, measurement.id, id) ?? []));
-      if (++seen % STEP_ITEMS === 0) yield;
+      if (++seen % ITEMS_PER_STEP === 0) yield;
     }
   }
-  yield* pieces(["key"], keyOperations(yield* keys.sorted()), statement);
+  yield* pieces(["key"], seriesKeyRows(yield* keys.sorted()), statement);
 }
 
-function* keyOperations(keys: readonly string[]): RowGroups {
-  for (let start = 0; start < keys.length; start += STEP_ITEMS) {
-    yield keys.slice(start, start + STEP_ITEMS).map((key) => [textOf(key)]);
+function* seriesKeyRows(keys: readonly string[]): RowGroups {
+  for (let start = 0; start < keys.length; start += ITEMS_PER_STEP) {
+    yield keys.slice(start, start + ITEMS_PER_STEP).map((key) => [textOf(key)]);
   }
 }
 
 /** Returns the measurements that the ON and FROM clauses select. */
-export function chosen(
+export function selectedMeasurements(
   statement: { readonly database: string; readonly sources: readonly MeasurementSource[] },
-  state: ShowState,
+  state: ShowContext,
 ): readonly Measurement[] {
   const database = databaseOf(state, statement.database);
   for (const { policy } of statement.sources) {
@@ -169,22 +177,27 @@ export function chosen(
   return measurementsOf(state, database, statement.sources);
 }
 
-export function* showTagKeys(statement: StatementOf<"show tag keys">, state: ShowState): Tables {
+export function* showTagKeys(
+  statement: StatementOf<"show tag keys">,
+  state: ShowContext,
+): ShowResultSteps {
   const { filter } = statement;
-  const condition = aboutTags(statement.condition);
-  for (const measurement of chosen(statement, state)) {
+  const condition = withoutFieldEqualities(statement.condition);
+  for (const measurement of selectedMeasurements(statement, state)) {
     yield undefined;
-    const keys = (yield* keysWith(measurement, condition, state)).filter(keyTester(filter));
-    const rows = limited(keys, statement).map((key) => [key]);
-    if (rows.length > 0) yield table(["tagKey"], rows, measurement.name);
+    const keys = (yield* tagKeysOfMatchingSeries(measurement, condition, state)).filter(
+      tagKeyPredicate(filter),
+    );
+    const rows = applyLimitAndOffset(keys, statement).map((key) => [key]);
+    if (rows.length > 0) yield resultTable(["tagKey"], rows, measurement.name);
   }
 }
 
 /** Returns the tag keys of the series that satisfy the condition. */
-export function* keysWith(
+export function* tagKeysOfMatchingSeries(
   measurement: Measurement,
   condition: Expression | undefined,
-  state: ShowState,
+  state: ShowContext,
 ): Steps<readonly string[]> {
   const { index } = state.models;
   const keys = index.tagKeys(state.view, measurement.id);
@@ -195,7 +208,7 @@ export function* keysWith(
   for (const key of keys) {
     let seen = 0;
     for (const set of index.setsWithKey(state.view, measurement.id, key)) {
-      if (++seen % STEP_ITEMS === 0) yield;
+      if (++seen % ITEMS_PER_STEP === 0) yield;
       if (!overlap(set, ids)) continue;
       found.push(key);
       break;
@@ -205,7 +218,7 @@ export function* keysWith(
 }
 
 /** Compiles a WITH KEY clause into a predicate on tag keys. */
-export function keyTester(filter: TagKeyFilter | undefined): (key: string) => boolean {
+export function tagKeyPredicate(filter: TagKeyFilter | undefined): (key: string) => boolean {
   if (filter === undefined) return () => true;
   const { operator, key } = filter;
   if (key.kind === "list") return (name) => key.values.includes(name);
@@ -216,23 +229,23 @@ export function keyTester(filter: TagKeyFilter | undefined): (key: string) => bo
 
 export function* showTagValues(
   statement: StatementOf<"show tag values">,
-  state: ShowState,
-): Tables {
+  state: ShowContext,
+): ShowResultSteps {
   const { filter, limit, offset } = statement;
-  const condition = aboutTags(statement.condition);
-  for (const measurement of chosen(statement, state)) {
+  const condition = withoutFieldEqualities(statement.condition);
+  for (const measurement of selectedMeasurements(statement, state)) {
     const pairs = tagPairs(measurement, { filter, condition }, state);
     yield* pieces(["key", "value"], pairs, { limit, offset, name: measurement.name });
   }
 }
 
 /** Returns the tag keys of a measurement that match a WITH KEY clause. */
-export function tagKeysWith(
+export function filterTagKeys(
   measurement: Measurement,
   filter: TagKeyFilter,
-  { models, view }: ShowState,
+  { models, view }: ShowContext,
 ): readonly string[] {
-  return models.index.tagKeys(view, measurement.id).filter(keyTester(filter));
+  return models.index.tagKeys(view, measurement.id).filter(tagKeyPredicate(filter));
 }
 
 /**
@@ -242,7 +255,7 @@ export function tagKeysWith(
 export function* tagPairs(
   measurement: Measurement,
   { filter, condition }: { filter: TagKeyFilter; condition: Expression | undefined },
-  state: ShowState & { readonly needsTag?: boolean },
+  state: ShowContext & { readonly needsTag?: boolean },
 ): RowGroups<readonly [string, string]> {
   const { index } = state.models;
   yield [];
@@ -254,12 +267,12 @@ export function* tagPairs(
     ids = step.value;
     if (ids.length === 0) return;
   }
-  for (const key of tagKeysWith(measurement, filter, state)) {
+  for (const key of filterTagKeys(measurement, filter, state)) {
     const values = index.valuesOf(state.view, measurement.id, key);
     let pairs: (readonly [string, string])[] = [];
     for (let seen = 1; values.next(); seen++) {
       if (ids === undefined || overlap(values.ids, ids)) pairs.push([key, textOf(values.value)]);
-      if (seen % STEP_ITEMS !== 0) continue;
+      if (seen % ITEMS_PER_STEP !== 0) continue;
       yield pairs;
       pairs = [];
     }
@@ -273,24 +286,24 @@ function overlap(a: SeriesIds, b: SeriesIds): boolean {
 
 export function showFieldKeys(
   statement: StatementOf<"show field keys">,
-  state: ShowState,
+  state: ShowContext,
 ): readonly ResultSeries[] {
   const tables: ResultSeries[] = [];
   const { policies } = databaseOf(state, statement.database);
-  const span = groupSpan(state.view, { policyIds: policies.map(({ id }) => id) });
+  const span = shardGroupsInRange(state.view, { policyIds: policies.map(({ id }) => id) });
   const nameOf = ({ type }: Field): string => fieldTypeName(type);
-  for (const measurement of chosen(statement, state)) {
-    const fields = formsOf(measurement, span).toSorted((a, b) => {
+  for (const measurement of selectedMeasurements(statement, state)) {
+    const fields = fieldTypesInSpan(measurement, span).toSorted((a, b) => {
       return compareNames(a.name, b.name) || compareNames(nameOf(a), nameOf(b));
     });
-    const shown = limited(fields, statement);
+    const shown = applyLimitAndOffset(fields, statement);
     if (shown.length === 0) continue;
     const hasDescriptions = shown.some(({ unit, description }) => unit ?? description);
     const columns = ["fieldKey", "fieldType", ...(hasDescriptions ? aboutColumns : [])];
     const rows = shown.map(({ name, type, unit = "", description = "" }) => {
       return [name, fieldTypeName(type), ...(hasDescriptions ? [unit, description] : [])];
     });
-    tables.push(table(columns, rows, measurement.name));
+    tables.push(resultTable(columns, rows, measurement.name));
   }
   return tables;
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openQueryFixture, testAnswers } from "../../../../test/support/query-fixture.ts";
 import { productVersion } from "../../../base/product-version.ts";
 import { RealClock } from "../../../ports/real-clock.ts";
-import { diagnosticsOf } from "./server-figures.ts";
+import { serverDiagnostics } from "./server-figures.ts";
 
 const times = '"start_time","end_time","expiry_time"';
 
@@ -40,6 +40,6 @@ test("SHOW SHARDS lists the windows that have blocks", async () => {
 });
 
 test("SHOW DIAGNOSTICS reports the version", () => {
-  const [system] = diagnosticsOf(new RealClock());
+  const [system] = serverDiagnostics(new RealClock());
   assert.equal(system?.values.get("cronosdb_version"), productVersion);
 });

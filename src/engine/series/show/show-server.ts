@@ -6,23 +6,23 @@ import { expiryOf } from "../../../models/series/catalog/retention-grace.ts";
 import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
 import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
 import { goDuration, shortGoDuration } from "../results/go-duration.ts";
-import type { QueryAsker } from "../results/query-asker.ts";
+import type { QueryCaller } from "../results/query-asker.ts";
 import type { QueryRegistry } from "../results/query-registry.ts";
 import type { Cell, ResultSeries } from "../results/query-result.ts";
-import { table } from "../results/query-result.ts";
+import { resultTable } from "../results/query-result.ts";
 import { databaseOf } from "../state/series-state.ts";
-import type { SeriesState } from "../state/series-state.ts";
-import type { StandingReport } from "../results/standing-report.ts";
-import type { WorkState, WorkUsers } from "../results/work-users.ts";
+import type { SeriesStatementContext } from "../state/series-state.ts";
+import type { SeriesTaskReport } from "../results/standing-report.ts";
+import type { SeriesTaskOwnerStatus, SeriesTaskOwners } from "../results/work-users.ts";
 import { serverDatabase } from "../state/server-database.ts";
 
 type Tables = readonly ResultSeries[];
 
-export function showDatabases({ models }: SeriesState, asker: QueryAsker): Tables {
+export function showDatabases({ models }: SeriesStatementContext, asker: QueryCaller): Tables {
   const all = models.catalog.databases.map(({ name }) => name);
   const names = all.filter((name) => name !== serverDatabase && asker.sees(name));
   return [
-    table(
+    resultTable(
       ["name"],
       names.map((name) => [name]),
       "databases",
@@ -32,7 +32,7 @@ export function showDatabases({ models }: SeriesState, asker: QueryAsker): Table
 
 export function showPolicies(
   statement: StatementOf<"show retention policies">,
-  state: SeriesState,
+  state: SeriesStatementContext,
 ): Tables {
   const { policies, defaultPolicy } = databaseOf(state, statement.database);
   const columns = ["name", "duration", "shardGroupDuration", "replicaN", "default"];
@@ -40,22 +40,22 @@ export function showPolicies(
     const durations = [goDuration(duration), goDuration(shardDuration)];
     return [name, ...durations, replication, name === defaultPolicy];
   });
-  return [table(columns, rows)];
+  return [resultTable(columns, rows)];
 }
 
 /** The dependencies of the SHOW statements that list background tasks. */
-export interface DefinedParts {
-  readonly state: SeriesState;
-  readonly asker: QueryAsker;
-  readonly work?: StandingWork | undefined;
+export interface ShowTasksParts {
+  readonly state: SeriesStatementContext;
+  readonly asker: QueryCaller;
+  readonly work?: SeriesTaskStatusSource | undefined;
 }
 
-export interface StandingWork extends Pick<WorkUsers, "state"> {
-  readonly reports?: () => readonly StandingReport[];
+export interface SeriesTaskStatusSource extends Pick<SeriesTaskOwners, "state"> {
+  readonly reports?: () => readonly SeriesTaskReport[];
 }
 
 /** Lists the continuous queries of the databases that the caller may read. */
-export function showContinuousQueries({ state: { models }, asker, work }: DefinedParts): Tables {
+export function showContinuousQueries({ state: { models }, asker, work }: ShowTasksParts): Tables {
   const databases = models.catalog.databases.filter(({ id, name }) => {
     const isListed = name !== serverDatabase || models.continuousQueries.list(id).length > 0;
     return isListed && asker.mayRead(name);
@@ -68,7 +68,7 @@ export function showContinuousQueries({ state: { models }, asker, work }: Define
   });
 }
 
-export function showSubscriptions({ state: { models }, work }: DefinedParts): Tables {
+export function showSubscriptions({ state: { models }, work }: ShowTasksParts): Tables {
   const tables = models.catalog.databases.map(({ id, name }) => {
     const defined = models.subscriptions.list(id);
     // Unless some subscription has a condition, the columns are the same as in InfluxDB 1.x.
@@ -87,7 +87,7 @@ export function showSubscriptions({ state: { models }, work }: DefinedParts): Ta
 
 export function showBindings(
   statement: StatementOf<"show bindings">,
-  { state, work }: DefinedParts,
+  { state, work }: ShowTasksParts,
 ): Tables {
   const { models } = state;
   const { id, name } = databaseOf(state, statement.database);
@@ -111,39 +111,39 @@ function tableWithUsers({
   readonly name: string;
   readonly columns: readonly string[];
   readonly rows: readonly (readonly Cell[])[];
-  readonly states: readonly (WorkState | undefined)[];
+  readonly states: readonly (SeriesTaskOwnerStatus | undefined)[];
 }): ResultSeries {
-  if (states.every((state) => state?.user === undefined)) return table(columns, rows, name);
+  if (states.every((state) => state?.user === undefined)) return resultTable(columns, rows, name);
   const more = rows.map((row, at): Cell[] => {
     const { user = null, status = "running" } = states[at] ?? {};
     return [...row, user, status];
   });
-  return table([...columns, "user", "status"], more, name);
+  return resultTable([...columns, "user", "status"], more, name);
 }
 
 /** Lists the status of all continuous queries, subscriptions, bindings and streams. */
-export function showStandingQueries(reports: readonly StandingReport[]): Tables {
+export function showStandingQueries(reports: readonly SeriesTaskReport[]): Tables {
   const columns = ["kind", "database", "name", "last_run", "lag", "error"];
   const rows = reports.map(({ kind, database, name, lastRun, lagMs, error }): Cell[] => {
     const ran = lastRun === undefined ? null : printTime(BigInt(lastRun) * 1_000_000n);
     return [kind, database, name, ran, shortGoDuration(BigInt(lagMs) * 1_000_000n), error ?? null];
   });
-  return [table(columns, rows, "standing queries")];
+  return [resultTable(columns, rows, "standing queries")];
 }
 
-export function showQueries(registry: QueryRegistry, asker: QueryAsker): Tables {
+export function showQueries(registry: QueryRegistry, asker: QueryCaller): Tables {
   const rows = registry.visibleTo(asker).map((query): Cell[] => {
     const duration = shortGoDuration(BigInt(Math.floor(registry.age(query) * 1e6)));
     const status = query.signal.aborted ? "killed" : "running";
     return [query.id, query.text, query.database, duration, status];
   });
-  return [table(["qid", "query", "database", "duration", "status"], rows)];
+  return [resultTable(["qid", "query", "database", "duration", "status"], rows)];
 }
 
 /**
  * A storage window of a policy, presented as an InfluxDB 1.x shard that forms its own shard group.
  */
-interface ShownShard {
+interface InfluxShard {
   readonly id: number;
   readonly policyId: number;
   readonly policy: string;
@@ -158,16 +158,16 @@ interface ShownShard {
  * Lists storage windows as InfluxDB shards. Their ids are positions in this list, so they change
  * when windows are added or dropped.
  */
-export function shardsOf(
-  { catalog }: SeriesState["models"],
+export function windowsAsInfluxShards(
+  { catalog }: SeriesStatementContext["models"],
   windows: readonly WindowPlace[],
-): readonly ShownShard[] {
+): readonly InfluxShard[] {
   const starts = new Map<number, number[]>();
   for (const { policyId, startHour } of windows) {
     if (!starts.has(policyId)) starts.set(policyId, []);
     starts.get(policyId)?.push(startHour);
   }
-  const shards: ShownShard[] = [];
+  const shards: InfluxShard[] = [];
   for (const { name: database, policies } of catalog.databases) {
     for (const policy of policies) {
       for (const startHour of starts.get(policy.id) ?? []) {
@@ -183,27 +183,30 @@ export function shardsOf(
   return shards;
 }
 
-export function showShards(state: SeriesState, windows: readonly WindowPlace[]): Tables {
+export function showShards(state: SeriesStatementContext, windows: readonly WindowPlace[]): Tables {
   const times = ["start_time", "end_time", "expiry_time"];
   const columns = ["id", "database", "retention_policy", "shard_group", ...times, "owners"];
-  const shards = shardsOf(state.models, windows);
+  const shards = windowsAsInfluxShards(state.models, windows);
   return state.models.catalog.databases.map(({ name }: SeriesDatabase) => {
     const rows = shards
       .filter(({ database }) => database === name)
       .map((shard): Cell[] => [shard.id, name, shard.policy, shard.id, ...timesOf(shard), ""]);
-    return table(columns, rows, name);
+    return resultTable(columns, rows, name);
   });
 }
 
-export function showShardGroups(state: SeriesState, windows: readonly WindowPlace[]): Tables {
+export function showShardGroups(
+  state: SeriesStatementContext,
+  windows: readonly WindowPlace[],
+): Tables {
   const times = ["start_time", "end_time", "expiry_time"];
-  const rows = shardsOf(state.models, windows).map((shard): Cell[] => {
+  const rows = windowsAsInfluxShards(state.models, windows).map((shard): Cell[] => {
     return [shard.id, shard.database, shard.policy, ...timesOf(shard)];
   });
-  return [table(["id", "database", "retention_policy", ...times], rows, "shard groups")];
+  return [resultTable(["id", "database", "retention_policy", ...times], rows, "shard groups")];
 }
 
-function timesOf({ start, end, expiry }: ShownShard): string[] {
+function timesOf({ start, end, expiry }: InfluxShard): string[] {
   return [start, end, expiry].map(printTime);
 }
 
@@ -218,6 +221,6 @@ export function showModules(modules: readonly StatsModule[], only: string): Tabl
   return modules
     .filter(({ name }) => only === "" || only === name)
     .map(({ name, tags, values }) => {
-      return { ...table([...values.keys()], [[...values.values()]], name), tags };
+      return { ...resultTable([...values.keys()], [[...values.values()]], name), tags };
     });
 }

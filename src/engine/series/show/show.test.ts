@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { asWithOne, ofHosts } from "../../../../test/support/spread-series.ts";
 
-test("show() and EXPLAIN ask all shards about points", async (t) => {
+test("executeShow() and EXPLAIN ask all shards about points", async (t) => {
   const week = 7 * 86_400;
   const statements = [
     "SHOW FIELD KEYS FROM n",

@@ -2,7 +2,7 @@
 import type { Statement } from "../../../influxql/ast.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { QueryRegistry } from "../results/query-registry.ts";
-import type { ShowState } from "../state/series-state.ts";
+import type { ShowContext } from "../state/series-state.ts";
 import { showCardinality } from "./show-cardinality.ts";
 import { showFieldTypes } from "./show-field-types.ts";
 import {
@@ -12,7 +12,7 @@ import {
   showTagKeys,
   showTagValues,
 } from "./show-schema.ts";
-import type { Tables } from "./show-schema.ts";
+import type { ShowResultSteps } from "./show-schema.ts";
 import {
   showBindings,
   showContinuousQueries,
@@ -25,17 +25,17 @@ import {
   showStandingQueries,
   showSubscriptions,
 } from "./show-server.ts";
-import type { DefinedParts, StatsModule } from "./show-server.ts";
+import type { ShowTasksParts, StatsModule } from "./show-server.ts";
 
-export interface ShowParts extends DefinedParts {
-  readonly state: ShowState;
+export interface ShowParts extends ShowTasksParts {
+  readonly state: ShowContext;
   readonly registry: QueryRegistry;
   readonly stats: () => readonly StatsModule[];
   readonly diagnostics: () => readonly StatsModule[];
 }
 
 /** Returns the result of a SHOW statement. Throws for an unsupported statement. */
-export function show(statement: Statement, parts: ShowParts): Tables {
+export function executeShow(statement: Statement, parts: ShowParts): ShowResultSteps {
   const { state, registry, asker } = parts;
   switch (statement.kind) {
     case "show databases":
@@ -65,9 +65,9 @@ export function show(statement: Statement, parts: ShowParts): Tables {
     case "show queries":
       return showQueries(registry, asker);
     case "show shards":
-      return ofWindows(showShards, state);
+      return showWithWindows(showShards, state);
     case "show shard groups":
-      return ofWindows(showShardGroups, state);
+      return showWithWindows(showShardGroups, state);
     case "show stats":
       return showModules(parts.stats(), statement.module);
     case "show diagnostics":
@@ -77,6 +77,6 @@ export function show(statement: Statement, parts: ShowParts): Tables {
   }
 }
 
-function* ofWindows(tablesOf: typeof showShards, state: ShowState): Tables {
+function* showWithWindows(tablesOf: typeof showShards, state: ShowContext): ShowResultSteps {
   yield* tablesOf(state, yield* state.wait(state.models.points.windows()));
 }

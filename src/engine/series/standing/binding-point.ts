@@ -6,7 +6,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import type { DecodedEvent } from "../../../models/events/messages/stored-event.ts";
 import { isTraceField } from "../../../ports/trace-context.ts";
-import { escapedName } from "../results/line-format.ts";
+import { escapeFieldName } from "../results/line-format.ts";
 import { seriesKey } from "../../../models/series/lines/series-key.ts";
 
 export interface BindingSpec {
@@ -41,7 +41,7 @@ export function bindingLine(
   const tags = tagNames.map((name) => [name, String(value(name) ?? "")] as const);
   const fields = fieldNames.flatMap((name) => {
     const found = value(name);
-    return found === undefined ? [] : [`${escapedName(name)}=${fieldText(found)}`];
+    return found === undefined ? [] : [`${escapeFieldName(name)}=${fieldText(found)}`];
   });
   if (fields.length === 0) {
     const wanted = spec.fields.length > 0 ? spec.fields.join(", ") : "a number, text or boolean";

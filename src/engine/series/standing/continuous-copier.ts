@@ -11,13 +11,13 @@ import { CronosError, toCronosError } from "../../../base/errors.ts";
 import type { Defined } from "../../../models/series/catalog/definitions.ts";
 import { SerialQueue } from "../../common/in-order.ts";
 import { queryStoppedError } from "./continuous-runner.ts";
-import type { ContinuousContent } from "../state/definition-contents.ts";
+import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import type { FedPoints } from "../results/series-feed.ts";
+import type { SeriesFeedPoints } from "../results/series-feed.ts";
 import { LagWarnings } from "../results/standing-report.ts";
-import type { StandingState } from "../results/standing-report.ts";
-import type { Reads } from "../results/statement-places.ts";
-import type { FeedWorkOptions } from "./feed-consumer.ts";
+import type { SeriesTaskStatus } from "../results/standing-report.ts";
+import type { SourcePredicate } from "../results/statement-places.ts";
+import type { FeedTaskOptions } from "./feed-consumer.ts";
 import { FeedConsumer } from "./feed-consumer.ts";
 
 /** The retry delay after a transient failure, such as a full disk. */
@@ -28,19 +28,19 @@ const RETRY_MS = 1000;
  * target rejected points.
  */
 export interface CopyPlan {
-  readonly reads: Reads;
-  readonly copy: (fed: FedPoints) => Promise<string | undefined>;
+  readonly reads: SourcePredicate;
+  readonly copy: (fed: SeriesFeedPoints) => Promise<string | undefined>;
   readonly copySpan: (span: TimeSpan) => Promise<string | undefined>;
   /** Yields the time spans that BACKFILL must copy, oldest first. */
   readonly past: () => AsyncIterable<TimeSpan>;
 }
 
-export interface ContinuousCopierOptions extends FeedWorkOptions<ContinuousContent> {
+export interface ContinuousCopierOptions extends FeedTaskOptions<StoredContinuousQuery> {
   /** Plans a query. Throws if it cannot run with the current catalog. */
   readonly plan: (text: string) => CopyPlan;
 }
 
-type Query = Defined<ContinuousContent>;
+type Query = Defined<StoredContinuousQuery>;
 
 export class ContinuousCopier {
   readonly #options: ContinuousCopierOptions;
@@ -94,7 +94,7 @@ export class ContinuousCopier {
     }
   }
 
-  stateOf(query: Query): StandingState {
+  stateOf(query: Query): SeriesTaskStatus {
     const key = keyOf(query);
     const waiting = this.#waiting.get(key);
     if (waiting === undefined) return this.#running.get(key)?.state ?? { lagMs: 0 };
@@ -113,7 +113,7 @@ function keyOf({ databaseId, name, content }: Query): string {
   return `${databaseId} ${name} ${content.text}`;
 }
 
-class CopyingQuery extends FeedConsumer<ContinuousContent> {
+class CopyingQuery extends FeedConsumer<StoredContinuousQuery> {
   readonly #options: ContinuousCopierOptions;
   readonly #plan: CopyPlan;
   readonly #ended: Promise<void>;
@@ -202,7 +202,7 @@ class CopyingQuery extends FeedConsumer<ContinuousContent> {
     });
   }
 
-  async #save(change: Partial<ContinuousContent>): Promise<void> {
+  async #save(change: Partial<StoredContinuousQuery>): Promise<void> {
     const { shard, definitions } = this.#options;
     const { databaseId, name } = this.definition;
     await shard.execute((tx) => {

@@ -6,7 +6,7 @@ import type { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { SelectRunner } from "./select-runner.ts";
 
 /** Identifies points of one series by its tags and their timestamps. */
-export interface SeriesTimes {
+export interface TaggedTimestamps {
   readonly tags: SeriesChunk["tags"];
   readonly times: ReadonlySet<bigint>;
 }
@@ -15,10 +15,10 @@ export interface SeriesTimes {
 export interface TargetPoints {
   readonly target: Target;
   readonly name: string;
-  readonly series: readonly SeriesTimes[];
+  readonly series: readonly TaggedTimestamps[];
 }
 
-export interface ContinuousParts {
+export interface ContinuousQueryParts {
   readonly catalog: Catalog;
   readonly runner: Pick<SelectRunner, "stored" | "batches" | "plan" | "groupsOf" | "reach">;
   readonly write: (request: {
@@ -27,7 +27,7 @@ export interface ContinuousParts {
     readonly lines: Uint8Array;
   }) => Promise<WriteReport>;
   /** Returns the given points that exist. */
-  readonly find: (points: TargetPoints) => Promise<readonly SeriesTimes[]>;
+  readonly find: (points: TargetPoints) => Promise<readonly TaggedTimestamps[]>;
   /** Deletes points. Points that are written after the call are not affected. */
   readonly remove: (points: TargetPoints) => Promise<void>;
   /** Returns the current time in Unix nanoseconds. */

@@ -15,19 +15,23 @@ import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { DAY_NS, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
 import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
-import { comesBack } from "./copy-circles.ts";
-import { runGroups } from "./continuous-run.ts";
-import type { ContinuousParts } from "./continuous-parts.ts";
-import type { LateReads } from "./late-groups.ts";
-import { rejectionOf } from "./rejection.ts";
-import type { Rejection } from "./rejection.ts";
+import { readsOwnResults } from "./copy-circles.ts";
+import { computeContinuousWindows } from "./continuous-run.ts";
+import type { ContinuousQueryParts } from "./continuous-parts.ts";
+import type { LatePointFilter } from "./late-groups.ts";
+import { parseTargetRejection } from "./rejection.ts";
+import type { TargetRejection } from "./rejection.ts";
 import { fieldsRead } from "./statement-fields.ts";
-import { windowsBefore } from "./windows-before.ts";
-import { keptFrom, measurementsIn, statementReads } from "../results/statement-places.ts";
-import type { Reads, StatementPlace } from "../results/statement-places.ts";
+import { lookbackWindowCount } from "./windows-before.ts";
+import {
+  sourcesRetainedFrom,
+  measurementsIn,
+  sourcePredicateOf,
+} from "../results/statement-places.ts";
+import type { SourcePredicate, StatementDefaults } from "../results/statement-places.ts";
 
 /** The executable form of a continuous query with GROUP BY time. */
-export interface ContinuousPlan extends LateReads {
+export interface ContinuousPlan extends LatePointFilter {
   /** Returns the start of the BACKFILL in Unix nanoseconds, or undefined if the query has none. */
   readonly firstPast: () => Promise<bigint | undefined>;
   /**
@@ -39,10 +43,10 @@ export interface ContinuousPlan extends LateReads {
    * Computes the recomputable windows of a span and the windows that depend on them. Resolves when
    * the results are durable, with the target's rejection, if any.
    */
-  readonly run: (span: TimeSpan, state: RunState) => Promise<Rejection | undefined>;
+  readonly run: (span: TimeSpan, state: ContinuousRunState) => Promise<TargetRejection | undefined>;
 }
 
-export interface RunState {
+export interface ContinuousRunState {
   /**
    * The time before which windows were already computed. Their results may have to be replaced or
    * retracted.
@@ -53,19 +57,19 @@ export interface RunState {
 }
 
 /** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
-export function continuousPlan(text: string, parts: ContinuousParts): ContinuousPlan {
+export function continuousPlan(text: string, parts: ContinuousQueryParts): ContinuousPlan {
   const [statement] = parseQuery(text);
   if (statement?.kind !== "create continuous query") {
     throw new QueryError("row of a continuous query has no such statement");
   }
   const { select, backfill } = statement;
   const place = { database: statement.database, policy: "" };
-  const interval = intervalOf(select, parts.now());
+  const interval = requireGroupByInterval(select, parts.now());
   let isCircle: boolean | undefined;
-  const comesBackToIt = (): boolean => (isCircle ??= comesBack(select, parts.queries()));
+  const comesBackToIt = (): boolean => (isCircle ??= readsOwnResults(select, parts.queries()));
   /** Returns the start of the first window that may be written. */
   const firstWhole = (known: bigint): bigint => {
-    const kept = keptFrom(select, place, { catalog: parts.catalog, now: parts.now() });
+    const kept = sourcesRetainedFrom(select, place, { catalog: parts.catalog, now: parts.now() });
     return minOf(firstWithout(select, interval, kept), known);
   };
   const run: ContinuousPlan["run"] = async (wanted, { known, removals }) => {
@@ -79,13 +83,13 @@ export function continuousPlan(text: string, parts: ContinuousParts): Continuous
     const request = comesBackToIt()
       ? { span, open: { from: maxOf(from, span.from), to: span.to }, known: TIME_MIN, removals }
       : { span, open, known, removals };
-    const message = await runGroups(select, request, { place, interval, parts });
+    const message = await computeContinuousWindows(select, request, { place, interval, parts });
     if (message === undefined) return undefined;
-    const rejection = rejectionOf(message, select.into);
+    const rejection = parseTargetRejection(message, select.into);
     return { ...rejection, canPass: rejection.canPass && !comesBackToIt() };
   };
   const firstPast = async (): Promise<bigint | undefined> => {
-    if (backfill === "all") return firstTime(select, place, parts);
+    if (backfill === "all") return oldestSourceTime(select, place, parts);
     return backfill === undefined ? undefined : parts.now() - backfill;
   };
   return {
@@ -98,7 +102,7 @@ export function continuousPlan(text: string, parts: ContinuousParts): Continuous
 }
 
 /** Returns the interval of GROUP BY time. Throws if the statement has none. */
-export function intervalOf(select: SelectStatement, now: bigint): TimeInterval {
+export function requireGroupByInterval(select: SelectStatement, now: bigint): TimeInterval {
   const interval = compileInterval(select, now);
   if (interval !== undefined) return interval;
   throw new QueryError("a continuous query needs GROUP BY time(...)");
@@ -110,7 +114,7 @@ export function intervalOf(select: SelectStatement, now: bigint): TimeInterval {
  */
 function pointReads(
   select: SelectStatement,
-  place: StatementPlace,
+  place: StatementDefaults,
   {
     catalog,
     comesBackToIt,
@@ -120,12 +124,12 @@ function pointReads(
   },
 ): ContinuousPlan["readsPoint"] {
   // Resolve the sources lazily, so that a query whose policy was dropped still has a schedule.
-  let reads: Reads | undefined;
+  let reads: SourcePredicate | undefined;
   const names = fieldsRead(select);
   return (batch, row) => {
     if (comesBackToIt()) return false;
     const measurementId = batch.measurementIds[row] as number;
-    reads ??= statementReads(select, place, catalog);
+    reads ??= sourcePredicateOf(select, place, catalog);
     if (!reads(batch.policyId, measurementId)) return false;
     if (names === undefined) return true;
     const fields = catalog.measurementById(measurementId)?.fields ?? [];
@@ -175,7 +179,7 @@ function wholePart(interval: TimeInterval, span: TimeSpan, first: bigint): TimeS
  */
 function firstWithout(select: SelectStatement, interval: TimeInterval, time: bigint): bigint {
   if (time === TIME_MIN) return time;
-  const count = windowsBefore(select);
+  const count = lookbackWindowCount(select);
   const whole = windowOf(interval, time - 1n).end;
   const first = windowOf(interval, whole + count * longestNs(interval)).start;
   if (seamsOf(select)?.isEndless !== true) return first;
@@ -183,10 +187,10 @@ function firstWithout(select: SelectStatement, interval: TimeInterval, time: big
 }
 
 /** Returns the time of the oldest point in the sources, or the current time if there is none. */
-export async function firstTime(
+export async function oldestSourceTime(
   select: SelectStatement,
-  place: StatementPlace,
-  parts: ContinuousParts,
+  place: StatementDefaults,
+  parts: ContinuousQueryParts,
 ): Promise<bigint> {
   const oldest = { ...selectAll(measurementsIn(select.sources)), dimensions: [], limit: 1 };
   let first = parts.now();

@@ -9,11 +9,11 @@ import { getOrCreate } from "../../../base/maps.ts";
 import type { Defined } from "../../../models/series/catalog/definitions.ts";
 import { SerialQueue } from "../../common/in-order.ts";
 import type { ContinuousPlan } from "./continuous-plan.ts";
-import type { ContinuousContent } from "../state/definition-contents.ts";
+import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import type { LagWarnings } from "../results/standing-report.ts";
-import type { FeedWorkOptions } from "./feed-consumer.ts";
+import type { FeedTaskOptions } from "./feed-consumer.ts";
 
-export interface ContinuousRunnerOptions extends FeedWorkOptions<ContinuousContent> {
+export interface ContinuousRunnerOptions extends FeedTaskOptions<StoredContinuousQuery> {
   /** Plans a query. If it throws, the query is tried again at its next scheduled time. */
   readonly plan: (databaseId: number, text: string) => ContinuousPlan;
 }
@@ -23,7 +23,7 @@ export interface ContinuousQueryId {
   readonly name: string;
 }
 
-type Row = Defined<ContinuousContent>;
+type Row = Defined<StoredContinuousQuery>;
 
 /** The in-memory state of one query. */
 export interface ContinuousQueryState {
@@ -74,7 +74,7 @@ export class ContinuousQuerySet {
     return this.#cached.queries;
   }
 
-  plan({ databaseId }: ContinuousQueryId, { text }: ContinuousContent): ContinuousPlan {
+  plan({ databaseId }: ContinuousQueryId, { text }: StoredContinuousQuery): ContinuousPlan {
     return this.#options.plan(databaseId, text);
   }
 

@@ -13,15 +13,21 @@ import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { batchOfRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
 import type { Timer } from "../../../ports/clock.ts";
-import { lateBefore, mergeSpans } from "./continuous-schedule.ts";
-import type { ContinuousPlan, RunState } from "./continuous-plan.ts";
+import { latePointCutoff, mergeSpans } from "./continuous-schedule.ts";
+import type { ContinuousPlan, ContinuousRunState } from "./continuous-plan.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import type { ContinuousContent } from "../state/definition-contents.ts";
-import { firstSecond, LateGroups, lateSpans, readSpans, storedSpans } from "./late-groups.ts";
-import { LateRemovals } from "./late-removals.ts";
-import { LateWatch } from "./late-watch.ts";
-import type { Rejection } from "./rejection.ts";
-import { RejectedGroups } from "./rejected-groups.ts";
+import type { StoredContinuousQuery } from "../state/definition-contents.ts";
+import {
+  earliestSecondOfBatch,
+  LateWindows,
+  lateSpans,
+  readSpans,
+  storedSpans,
+} from "./late-groups.ts";
+import { PendingRetractions } from "./late-removals.ts";
+import { LatePointWatcher } from "./late-watch.ts";
+import type { TargetRejection } from "./rejection.ts";
+import { RejectedWindows } from "./rejected-groups.ts";
 import { continuousQueryKey } from "./continuous-query-set.ts";
 import type {
   ContinuousQueryId,
@@ -54,10 +60,10 @@ const PARTLY_EXPIRED_MESSAGE =
 export class ContinuousResults {
   readonly #options: ContinuousRunnerOptions;
   readonly #queries: ContinuousQuerySet;
-  readonly #late = new LateGroups();
-  readonly #removals = new LateRemovals();
-  readonly #watch: LateWatch;
-  readonly #rejected = new RejectedGroups();
+  readonly #late = new LateWindows();
+  readonly #removals = new PendingRetractions();
+  readonly #watch: LatePointWatcher;
+  readonly #rejected = new RejectedWindows();
   #lateTimer: Timer | undefined;
   #rejectedTimer: Timer | undefined;
   /** The monotonic time before which late windows are not recomputed. */
@@ -66,7 +72,7 @@ export class ContinuousResults {
   constructor(options: ContinuousRunnerOptions, queries: ContinuousQuerySet) {
     this.#options = options;
     this.#queries = queries;
-    this.#watch = new LateWatch({
+    this.#watch = new LatePointWatcher({
       ...options,
       // A query that has computed nothing yet cannot have late points.
       kept: () =>
@@ -135,7 +141,10 @@ export class ContinuousResults {
   }
 
   /** Saves a query's progress in its row, unless the query was dropped or replaced. */
-  async saveProgress(query: ContinuousQueryId, change: Partial<ContinuousContent>): Promise<void> {
+  async saveProgress(
+    query: ContinuousQueryId,
+    change: Partial<StoredContinuousQuery>,
+  ): Promise<void> {
     const { shard, definitions } = this.#options;
     await shard.execute((tx) => {
       const content = definitions.get(query.databaseId, query.name);
@@ -162,7 +171,7 @@ export class ContinuousResults {
    * retracted points.
    */
   #markLateWindows(batch: WriteBatch, index: LogIndex, removal?: Removal): void {
-    const first = firstSecond(batch);
+    const first = earliestSecondOfBatch(batch);
     for (const query of this.#queries.list()) {
       const { ran, done } = query.content;
       const key = continuousQueryKey(query);
@@ -173,7 +182,8 @@ export class ContinuousResults {
         const plan = this.#queries.plan(query, query.content);
         const at = inProgress?.ran ?? (ran === "" ? undefined : BigInt(ran));
         // During a backfill there is no `ran` yet, and the next run continues after `done`.
-        let before = at === undefined ? upTo : lateBefore(plan.intervals, { ran: at, done: upTo });
+        let before =
+          at === undefined ? upTo : latePointCutoff(plan.intervals, { ran: at, done: upTo });
         if (counted !== undefined && index <= counted.index) before = minOf(before, counted.from);
         // Scheduled runs cannot find groups that have lost all points, so a retraction always
         // counts as late.
@@ -237,7 +247,7 @@ export class ContinuousResults {
   /** Recomputes spans, and removes each from `spans` once it is written. */
   async #runSpans(
     query: ContinuousQueryId,
-    content: ContinuousContent,
+    content: StoredContinuousQuery,
     spans: TimeSpan[],
   ): Promise<void> {
     const plan = this.#queries.plan(query, content);
@@ -286,7 +296,7 @@ export class ContinuousResults {
   #recordRejection(
     query: ContinuousQueryId,
     span: TimeSpan,
-    rejection: Rejection | undefined,
+    rejection: TargetRejection | undefined,
   ): void {
     const key = continuousQueryKey(query);
     if (rejection?.canPass === true) this.#rejected.add(key, span);
@@ -297,7 +307,7 @@ export class ContinuousResults {
     this.#armRejected(REJECTED_RETRY_MS);
   }
 
-  #runState(query: ContinuousQueryId, known: bigint): RunState {
+  #runState(query: ContinuousQueryId, known: bigint): ContinuousRunState {
     const { done = "" } = this.#options.definitions.get(query.databaseId, query.name) ?? {};
     const removals = this.#removals.of(continuousQueryKey(query));
     return { known: done === "" ? known : maxOf(known, BigInt(done)), removals };

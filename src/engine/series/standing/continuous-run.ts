@@ -16,16 +16,16 @@ import { longestNs, windowOf } from "../../../influxql/select/compile/windows.ts
 import type { TimeInterval, TimeWindow } from "../../../influxql/select/compile/windows.ts";
 import type { Removal } from "../../../models/series/points/removal-note.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { groupWriter } from "./group-writer.ts";
-import type { GroupRows, RunParts } from "./group-writer.ts";
-import { fieldTester } from "./statement-fields.ts";
-import { withinSpan } from "./statement-span.ts";
-import { widened } from "./widened.ts";
+import { windowResultWriter } from "./group-writer.ts";
+import type { WindowResultSource, ContinuousRunParts } from "./group-writer.ts";
+import { sourceFieldPredicate } from "./statement-fields.ts";
+import { restrictToTimeSpan } from "./statement-span.ts";
+import { withoutFieldConditions } from "./widened.ts";
 
 const RING_GROWTH = 4n;
 const RING_WINDOWS_MAX = 16_384n;
 
-export interface RunRequest {
+export interface ContinuousRunRequest {
   /** The windows whose points are new or have changed. */
   readonly span: TimeSpan;
   /**
@@ -43,14 +43,17 @@ export interface RunRequest {
  * Computes and writes the requested windows. Resolves with an error message if the target rejected
  * points.
  */
-export async function runGroups(
+export async function computeContinuousWindows(
   select: SelectStatement,
-  request: RunRequest,
-  { place, interval, parts }: RunParts,
+  request: ContinuousRunRequest,
+  { place, interval, parts }: ContinuousRunParts,
 ): Promise<string | undefined> {
   const { span, open, known, removals } = request;
-  const write = groupWriter(select, { place, interval, parts });
-  const { groups, canLose } = widened(select, fieldTester(select, { place, parts }));
+  const write = windowResultWriter(select, { place, interval, parts });
+  const { groups, canLose } = withoutFieldConditions(
+    select,
+    sourceFieldPredicate(select, { place, parts }),
+  );
   const changedIn = (part: TimeSpan): Promise<NamedGroup[]> => {
     return changedGroups(groups, { span: part, removals }, { place, parts });
   };
@@ -59,19 +62,19 @@ export async function runGroups(
   const seams = seamsOf(select);
   if (seams === undefined) {
     if (own.from >= own.to) return undefined;
-    const rowsOf: GroupRows["rowsOf"] = (part) => {
-      return parts.runner.stored(withinSpan(select, part), place);
+    const rowsOf: WindowResultSource["rowsOf"] = (part) => {
+      return parts.runner.stored(restrictToTimeSpan(select, part), place);
     };
     return write(own, { rowsOf, ownersOf: mayLose && own.from < known ? changedIn : undefined });
   }
   // Ignore points in windows that are not computed yet. The runs for those windows will update this
   // span.
-  const statement = withinSpan(select, { to: open.to });
+  const statement = restrictToTimeSpan(select, { to: open.to });
   const gapNs = gapOf(interval);
   let found: Promise<NamedGroup[]> | undefined;
   const changed = (): Promise<NamedGroup[]> => (found ??= changedIn(span));
   const writePart = (part: TimeSpan, wants?: Wants): Promise<string | undefined> => {
-    const rowsOf: GroupRows["rowsOf"] = (each) => {
+    const rowsOf: WindowResultSource["rowsOf"] = (each) => {
       return parts.runner.stored(statement, place, { wants, seamless: { ...each, gapNs } });
     };
     const ownersOf = async (): Promise<NamedGroup[]> => (await changed()).filter(wants ?? all);
@@ -100,10 +103,10 @@ const all: Wants = () => true;
 /** Returns the groups that have any points in the span, or had points that were retracted. */
 async function changedGroups(
   groups: SelectStatement,
-  { span, removals }: Pick<RunRequest, "span" | "removals">,
-  { place, parts: { runner } }: Pick<RunParts, "place" | "parts">,
+  { span, removals }: Pick<ContinuousRunRequest, "span" | "removals">,
+  { place, parts: { runner } }: Pick<ContinuousRunParts, "place" | "parts">,
 ): Promise<NamedGroup[]> {
-  const statement = withinSpan(groups, span);
+  const statement = restrictToTimeSpan(groups, span);
   const inSpan = removals.filter(({ time }) => time >= span.from && time < span.to);
   const found = inSpan.length === 0 ? [] : await runner.groupsOf(statement, place, inSpan);
   for await (const { name, tags } of runner.stored(statement, place)) found.push({ name, tags });

@@ -11,7 +11,7 @@ import { turn } from "../../../../test/support/test-shard.ts";
 import { must } from "../../../base/assert.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { Engine } from "../../engine.ts";
-import { localAsker } from "../results/query-asker.ts";
+import { localQueryCaller } from "../results/query-asker.ts";
 
 const GROUP_MS = 10_000;
 const HOUR_MS = 3_600_000;
@@ -77,7 +77,7 @@ class World {
 
   async ask(text: string): Promise<(readonly unknown[])[]> {
     const rest = { database: "db", policy: "", isReadOnly: false, chunkRows: 1000 };
-    const request = { statements: parseQuery(text), text, asker: localAsker, ...rest };
+    const request = { statements: parseQuery(text), text, asker: localQueryCaller, ...rest };
     const rows: unknown[][] = [];
     for await (const event of this.engine.queries.run(request)) {
       if (event.kind === "end") assert.equal(event.error, undefined, text);

@@ -12,7 +12,7 @@ import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { LATE_DELAY_MS, RECOMPUTE_PAUSE_MS_MAX, RETRY_MS } from "./continuous-results.ts";
 import { ContinuousRunner } from "./continuous-runner.ts";
-import type { ContinuousContent } from "../state/definition-contents.ts";
+import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
 
 const minuteMs = 60_000;
@@ -21,7 +21,7 @@ const SOURCE = 1;
 
 class Fixture {
   readonly parts: TestShard;
-  readonly definitions: Definitions<ContinuousContent>;
+  readonly definitions: Definitions<StoredContinuousQuery>;
   /** The computed spans, in minutes since 12:00. */
   readonly runs: string[] = [];
   readonly warnings: string[] = [];

@@ -16,12 +16,12 @@ import { minOf } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Timer } from "../../../ports/clock.ts";
-import { groupsTouched, nextRun, spanOfRun, spanSince } from "./continuous-schedule.ts";
+import { alignToWindows, nextRun, spanOfRun, spanSinceLastRun } from "./continuous-schedule.ts";
 import type { ContinuousPlan } from "./continuous-plan.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import type { ContinuousContent } from "../state/definition-contents.ts";
+import type { StoredContinuousQuery } from "../state/definition-contents.ts";
 import { LagWarnings } from "../results/standing-report.ts";
-import type { StandingState } from "../results/standing-report.ts";
+import type { SeriesTaskStatus } from "../results/standing-report.ts";
 import { continuousQueryKey, ContinuousQuerySet } from "./continuous-query-set.ts";
 import type { ContinuousQueryId, ContinuousRunnerOptions } from "./continuous-query-set.ts";
 import { ContinuousResults, RETRY_MS, WINDOWS_PER_RUN_MAX } from "./continuous-results.ts";
@@ -58,14 +58,14 @@ export class ContinuousRunner {
       const refusal = this.#options.refusal?.(query);
       if (refusal !== undefined) throw queryStoppedError(refusal);
       const plan = this.#queries.plan(query, content);
-      const groups = span && groupsTouched(plan.intervals, span);
+      const groups = span && alignToWindows(plan.intervals, span);
       const wanted = groups ?? spanOfRun(plan.intervals, this.#now());
       if (wanted !== undefined) await this.#results.computeOrThrow(query, plan, wanted);
     });
   }
 
   /** Returns a query's last run time, lag and current error. */
-  stateOf(query: ContinuousQueryId): StandingState {
+  stateOf(query: ContinuousQueryId): SeriesTaskStatus {
     const content = this.#options.definitions.get(query.databaseId, query.name);
     if (content === undefined) return { lagMs: 0 };
     const runs = this.#queries.findState(continuousQueryKey(query)) ?? {};
@@ -113,7 +113,7 @@ export class ContinuousRunner {
    * Returns the Unix ms of a query's next run, or undefined if its owner lacks permissions. A query
    * that cannot be planned is checked again in a minute.
    */
-  #dueAt(query: ContinuousQueryId, content: ContinuousContent): number | undefined {
+  #dueAt(query: ContinuousQueryId, content: StoredContinuousQuery): number | undefined {
     if (this.#options.refusal?.(query) !== undefined) return undefined;
     const now = this.#options.clock.now();
     const { retryAt, reached } = this.#queries.stateOf(query);
@@ -126,7 +126,7 @@ export class ContinuousRunner {
    * Returns the Unix ms of the scheduled run after the last successful one, or undefined if the
    * query cannot be planned.
    */
-  #scheduledAt(query: ContinuousQueryId, content: ContinuousContent): number | undefined {
+  #scheduledAt(query: ContinuousQueryId, content: StoredContinuousQuery): number | undefined {
     try {
       const { intervals } = this.#queries.plan(query, content);
       if (content.ran === "") return this.#options.clock.now();
@@ -148,7 +148,7 @@ export class ContinuousRunner {
     }
   }
 
-  async #runOne(query: ContinuousQueryId, content: ContinuousContent): Promise<void> {
+  async #runOne(query: ContinuousQueryId, content: StoredContinuousQuery): Promise<void> {
     const runs = this.#queries.stateOf(query);
     const now = this.#now();
     const { shown, warn } = this.#options;
@@ -192,19 +192,19 @@ export class ContinuousRunner {
    */
   async #spanOf(
     plan: ContinuousPlan,
-    { ran, done }: ContinuousContent,
+    { ran, done }: StoredContinuousQuery,
     now: bigint,
   ): Promise<TimeSpan> {
     const { intervals } = plan;
     if (ran !== "" && done !== "") {
       const known = { ran: BigInt(ran), done: BigInt(done) };
-      return spanSince(intervals, known, now) ?? { from: known.done, to: known.done };
+      return spanSinceLastRun(intervals, known, now) ?? { from: known.done, to: known.done };
     }
-    const { from: current } = groupsTouched(intervals, { from: now, to: now + 1n });
+    const { from: current } = alignToWindows(intervals, { from: now, to: now + 1n });
     const span = spanOfRun(intervals, now) ?? { from: current, to: current };
     if (done !== "") return { from: minOf(BigInt(done), span.from), to: span.to };
     const first = (await plan.firstPast()) ?? span.from;
-    const { from } = groupsTouched(intervals, { from: first, to: first + 1n });
+    const { from } = alignToWindows(intervals, { from: first, to: first + 1n });
     return { from: minOf(from, span.from), to: span.to };
   }
 }

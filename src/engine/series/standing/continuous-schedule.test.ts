@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ContinuousIntervals } from "./continuous-schedule.ts";
-import { groupsTouched, mergeSpans, nextRun, spanOfRun } from "./continuous-schedule.ts";
+import { alignToWindows, mergeSpans, nextRun, spanOfRun } from "./continuous-schedule.ts";
 
 const minute = 60_000_000_000n;
 const at = (hours: bigint, minutes: bigint): bigint => (hours * 60n + minutes) * minute;
@@ -49,8 +49,8 @@ test("nextRun is after the time, before 1970 too", () => {
   assert.equal(nextRun(intervals(60n), -1n), 0n);
 });
 
-test("groupsTouched returns whole groups, and mergeSpans the fewest possible spans", () => {
-  const touched = groupsTouched(intervals(60n), { from: at(7n, 59n), to: at(8n, 1n) });
+test("alignToWindows returns whole groups, and mergeSpans the fewest possible spans", () => {
+  const touched = alignToWindows(intervals(60n), { from: at(7n, 59n), to: at(8n, 1n) });
   assert.deepEqual(touched, { from: at(7n, 0n), to: at(9n, 0n) });
   const later = { from: at(9n, 0n), to: at(10n, 0n) };
   const alone = { from: at(12n, 0n), to: at(13n, 0n) };

@@ -27,20 +27,20 @@ export interface TimeSpan {
 }
 
 /** Returns the time between two runs. */
-export function runEvery({ every, interval }: ContinuousIntervals): bigint {
+export function runInterval({ every, interval }: ContinuousIntervals): bigint {
   return every === 0n ? interval : every;
 }
 
 /** Returns the first scheduled time after `time`. */
 export function nextRun(intervals: ContinuousIntervals, time: bigint): bigint {
-  const every = runEvery(intervals);
+  const every = runInterval(intervals);
   return floorTo(time, every, intervals.offset) + every;
 }
 
 /** Returns the span that a run at `time` computes, or undefined if no window is complete. */
 export function spanOfRun(intervals: ContinuousIntervals, time: bigint): TimeSpan | undefined {
   const { interval, offset } = intervals;
-  const every = runEvery(intervals);
+  const every = runInterval(intervals);
   // A window that is longer than the time between runs is recomputed by each run until it ends.
   const ahead = interval < every ? 0n : interval - every;
   const from = floorTo(time + interval - lookBack(intervals) - 1n, interval, offset);
@@ -52,13 +52,13 @@ export function spanOfRun(intervals: ContinuousIntervals, time: bigint): TimeSpa
  * Returns the span of all runs that were scheduled between `ran` and `now`, including missed runs.
  * It starts no later than `done`. Returns undefined if the span is empty.
  */
-export function spanSince(
+export function spanSinceLastRun(
   intervals: ContinuousIntervals,
   { ran, done }: { readonly ran: bigint; readonly done: bigint },
   now: bigint,
 ): TimeSpan | undefined {
   // Use the scheduled time rather than `now`, because timers fire slightly late.
-  const due = nextRun(intervals, now) - runEvery(intervals);
+  const due = nextRun(intervals, now) - runInterval(intervals);
   const to = spanOfRun(intervals, due)?.to ?? done;
   const first = spanOfRun(intervals, nextRun(intervals, ran))?.from ?? done;
   const from = first < done ? first : done;
@@ -69,7 +69,7 @@ export function spanSince(
  * Returns the time before which a new point is late, because no future scheduled run covers its
  * window.
  */
-export function lateBefore(
+export function latePointCutoff(
   intervals: ContinuousIntervals,
   { ran, done }: { readonly ran: bigint; readonly done: bigint },
 ): bigint {
@@ -78,7 +78,7 @@ export function lateBefore(
 }
 
 /** Extends a span to the boundaries of the windows that it overlaps. */
-export function groupsTouched(intervals: ContinuousIntervals, span: TimeSpan): TimeSpan {
+export function alignToWindows(intervals: ContinuousIntervals, span: TimeSpan): TimeSpan {
   const { interval, offset } = intervals;
   const from = floorTo(span.from, interval, offset);
   return { from, to: floorTo(span.to - 1n, interval, offset) + interval };
@@ -106,7 +106,7 @@ export function spanAround(times: Iterable<bigint>): TimeSpan {
 
 function lookBack(intervals: ContinuousIntervals): bigint {
   if (intervals.for !== 0n) return intervals.for;
-  const every = runEvery(intervals);
+  const every = runInterval(intervals);
   return intervals.interval < every ? every : intervals.interval;
 }
 

@@ -9,7 +9,10 @@ import { measurementsIn } from "../results/statement-places.ts";
 import { fieldsRead, fieldsWritten, mayShareName } from "./statement-fields.ts";
 
 /** Returns true if a query may read its own results, directly or through the other queries. */
-export function comesBack(query: SelectStatement, others: readonly SelectStatement[]): boolean {
+export function readsOwnResults(
+  query: SelectStatement,
+  others: readonly SelectStatement[],
+): boolean {
   const reached = new Set<SelectStatement>();
   const waiting = [query];
   for (let from = waiting.pop(); from !== undefined; from = waiting.pop()) {

@@ -5,33 +5,33 @@ import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { TIME_MAX } from "../../../models/series/catalog/series-time.ts";
 import type { CopyPlan } from "./continuous-copier.ts";
-import { firstTime } from "./continuous-plan.ts";
-import type { ContinuousParts } from "./continuous-parts.ts";
+import { oldestSourceTime } from "./continuous-plan.ts";
+import type { ContinuousQueryParts } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { rejectionOf } from "./rejection.ts";
-import { DoubtedCopies } from "./stale-copies.ts";
-import { fieldTester } from "./statement-fields.ts";
-import { withinSpan } from "./statement-span.ts";
-import { widened } from "./widened.ts";
-import { writeInto } from "../results/into.ts";
-import type { FedPoints } from "../results/series-feed.ts";
-import { statementReads } from "../results/statement-places.ts";
-import type { StatementPlace } from "../results/statement-places.ts";
+import { parseTargetRejection } from "./rejection.ts";
+import { StaleCopyCandidates } from "./stale-copies.ts";
+import { sourceFieldPredicate } from "./statement-fields.ts";
+import { restrictToTimeSpan } from "./statement-span.ts";
+import { withoutFieldConditions } from "./widened.ts";
+import { writeSelectInto } from "../results/into.ts";
+import type { SeriesFeedPoints } from "../results/series-feed.ts";
+import { sourcePredicateOf } from "../results/statement-places.ts";
+import type { StatementDefaults } from "../results/statement-places.ts";
 
 /** The time span that one step of a backfill copies. Other work runs between the steps. */
 const PAST_SPAN_NS = 7n * 86_400_000_000_000n;
 
 /** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
-export function copyPlan(text: string, parts: ContinuousParts): CopyPlan {
+export function planCopyingQuery(text: string, parts: ContinuousQueryParts): CopyPlan {
   const [statement] = parseQuery(text);
   if (statement?.kind !== "create continuous query") {
     throw new QueryError("row of a continuous query has no such statement");
   }
   const { select, backfill } = statement;
   const place = { database: statement.database, policy: "" };
-  const reads = statementReads(select, place, parts.catalog);
+  const reads = sourcePredicateOf(select, place, parts.catalog);
   const withHint = (message: string | undefined): string | undefined => {
-    return message === undefined ? undefined : rejectionOf(message, select.into).message;
+    return message === undefined ? undefined : parseTargetRejection(message, select.into).message;
   };
   return {
     reads,
@@ -40,13 +40,14 @@ export function copyPlan(text: string, parts: ContinuousParts): CopyPlan {
       return withHint(await copyWrites(select, { batches, removals: read }, { place, parts }));
     },
     copySpan: async (span) => {
-      const rows = parts.runner.stored(withinSpan(select, span), place);
-      return withHint((await writeInto(rows, select, parts.write)).message);
+      const rows = parts.runner.stored(restrictToTimeSpan(select, span), place);
+      return withHint((await writeSelectInto(rows, select, parts.write)).message);
     },
     async *past() {
       if (backfill === undefined) return;
       const now = parts.now();
-      const first = backfill === "all" ? await firstTime(select, place, parts) : now - backfill;
+      const first =
+        backfill === "all" ? await oldestSourceTime(select, place, parts) : now - backfill;
       yield* spansFrom(first, now);
     },
   };
@@ -58,12 +59,15 @@ export function copyPlan(text: string, parts: ContinuousParts): CopyPlan {
  */
 async function copyWrites(
   select: SelectStatement,
-  { batches, removals }: Pick<FedPoints, "batches" | "removals">,
-  { place, parts }: { readonly place: StatementPlace; readonly parts: ContinuousParts },
+  { batches, removals }: Pick<SeriesFeedPoints, "batches" | "removals">,
+  { place, parts }: { readonly place: StatementDefaults; readonly parts: ContinuousQueryParts },
 ): Promise<string | undefined> {
   const { runner } = parts;
-  const { points, canLose } = widened(select, fieldTester(select, { place, parts }));
-  const candidates = new DoubtedCopies(must(select.into));
+  const { points, canLose } = withoutFieldConditions(
+    select,
+    sourceFieldPredicate(select, { place, parts }),
+  );
+  const candidates = new StaleCopyCandidates(must(select.into));
   if (canLose) {
     for await (const chunk of runner.batches(points, place, batches)) {
       candidates.add(
@@ -73,7 +77,7 @@ async function copyWrites(
     }
   }
   const rows = candidates.without(runner.batches(select, place, batches));
-  const { message } = await writeInto(rows, select, parts.write);
+  const { message } = await writeSelectInto(rows, select, parts.write);
   for (const removal of removals) {
     const groups = await runner.groupsOf(points, place, [removal]);
     for (const group of groups) candidates.add(group, [removal.time]);

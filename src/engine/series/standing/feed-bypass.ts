@@ -11,7 +11,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { bypassKey } from "../../layout/rows.ts";
-import { RESUME_MS } from "./resume-hold.ts";
+import { STREAM_RESUME_MS } from "./resume-hold.ts";
 
 /**
  * The stored state. `until` is the record at which bypassing ended, and is absent while it
@@ -21,7 +21,7 @@ interface BypassRow {
   readonly until?: number;
 }
 
-export interface BypassParts {
+export interface FeedBypassParts {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly isSpread: () => boolean;
@@ -30,17 +30,17 @@ export interface BypassParts {
 }
 
 export class FeedBypass {
-  readonly #parts: BypassParts;
+  readonly #parts: FeedBypassParts;
   /**
    * The monotonic time before which bypassing is not allowed, because streams of the previous
    * process may still resume.
    */
   readonly #notBefore: number;
 
-  constructor(parts: BypassParts) {
+  constructor(parts: FeedBypassParts) {
     const hadStreams = rowIn(parts.shard.tip)?.until !== undefined;
     this.#parts = parts;
-    this.#notBefore = parts.clock.monotonic() + (hadStreams ? RESUME_MS : 0);
+    this.#notBefore = parts.clock.monotonic() + (hadStreams ? STREAM_RESUME_MS : 0);
   }
 
   /**

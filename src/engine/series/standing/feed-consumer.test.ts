@@ -3,11 +3,11 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
-import type { BindingContent } from "../state/definition-contents.ts";
+import type { StoredSeriesBinding } from "../state/definition-contents.ts";
 import { FeedConsumer } from "./feed-consumer.ts";
 
 /** Takes a step every 100 ms. */
-class Stepper extends FeedConsumer<BindingContent> {
+class Stepper extends FeedConsumer<StoredSeriesBinding> {
   steps = 0;
   saves = 0;
 

@@ -7,15 +7,15 @@ import { logIndex } from "../../../base/ids.ts";
 import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { GatheredFeed } from "../results/gathered-feed.ts";
+import { BatchingFeedReader } from "../results/gathered-feed.ts";
 import type { SeriesFeed } from "../results/series-feed.ts";
-import type { ShowDefined, StandingState } from "../results/standing-report.ts";
-import type { Reads } from "../results/statement-places.ts";
+import type { FormatDefinitionName, SeriesTaskStatus } from "../results/standing-report.ts";
+import type { SourcePredicate } from "../results/statement-places.ts";
 
 const POSITION_MS = 1000;
 
 /** The dependencies that continuous queries and subscriptions share. */
-export interface FeedWorkOptions<Content extends object> {
+export interface FeedTaskOptions<Content extends object> {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly feed: SeriesFeed;
@@ -26,31 +26,34 @@ export interface FeedWorkOptions<Content extends object> {
    */
   readonly refusal?: (work: Omit<Defined<Content>, "content">) => string | undefined;
   /** Formats a task's name for messages. */
-  readonly shown: ShowDefined;
+  readonly shown: FormatDefinitionName;
   readonly warn: (message: string) => void;
 }
 
 export abstract class FeedConsumer<Content extends object> {
   readonly definition: Defined<Content>;
-  protected readonly reader: GatheredFeed;
+  protected readonly reader: BatchingFeedReader;
   /** The feed position that is saved in the definition's row. */
   protected saved: number;
   protected problem: string | undefined;
   protected isStopped = false;
-  readonly #options: FeedWorkOptions<Content>;
+  readonly #options: FeedTaskOptions<Content>;
   readonly #releaseLog: () => void;
   #timer: Timer | undefined;
   #wake: (() => void) | undefined;
 
   constructor(
-    options: FeedWorkOptions<Content>,
+    options: FeedTaskOptions<Content>,
     definition: Defined<Content>,
-    { saved, reads }: { readonly saved: number; readonly reads?: Reads },
+    { saved, reads }: { readonly saved: number; readonly reads?: SourcePredicate },
   ) {
     this.#options = options;
     this.definition = definition;
     this.saved = saved;
-    this.reader = new GatheredFeed(options.feed.read(logIndex(saved + 1), reads), options.clock);
+    this.reader = new BatchingFeedReader(
+      options.feed.read(logIndex(saved + 1), reads),
+      options.clock,
+    );
     this.#releaseLog = options.shard.holdLog(() => {
       // Records without matching points advance the position, too.
       if (this.reader.position > this.saved) this.saveSoon();
@@ -58,7 +61,7 @@ export abstract class FeedConsumer<Content extends object> {
     });
   }
 
-  get state(): StandingState {
+  get state(): SeriesTaskStatus {
     return { lagMs: this.reader.lagMs, error: this.problem };
   }
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { FilledWindows } from "./filled-windows.ts";
+import { WindowFiller } from "./filled-windows.ts";
 
 const hour = 3_600_000_000_000n;
 
@@ -16,9 +16,9 @@ async function* each(...chunks: SeriesChunk[]): AsyncGenerator<SeriesChunk> {
   yield* chunks;
 }
 
-test("FilledWindows fills a group until a day after its last point", async () => {
+test("WindowFiller fills a group until a day after its last point", async () => {
   const asked: TimeSpan[] = [];
-  const filled = new FilledWindows({
+  const filled = new WindowFiller({
     isLinear: false,
     select: (span) => {
       asked.push(span);

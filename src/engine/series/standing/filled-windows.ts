@@ -20,7 +20,7 @@ import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 
 /** The maximum number of groups in one stream with fill(). */
-export const GROUPS_MAX = 100_000;
+export const FILLED_GROUPS_MAX = 100_000;
 /**
  * A group is filled for this many hours after its last point, or this many windows if a window is
  * longer than an hour.
@@ -37,9 +37,9 @@ interface KnownGroup {
   filler: SeriesChunk | undefined;
 }
 
-export interface FilledOptions {
+export interface WindowFillerOptions {
   readonly isLinear: boolean;
-  /** Runs the statement over a span without dropping any rows. See allRowsOf(). */
+  /** Runs the statement over a span without dropping any rows. See withoutRowFilters(). */
   readonly select: (span: TimeSpan) => AsyncIterable<SeriesChunk>;
   /** Counts the points of each group in intervals of length `partNs`. */
   readonly count: (span: TimeSpan, partNs: bigint) => AsyncIterable<SeriesChunk>;
@@ -47,12 +47,12 @@ export interface FilledOptions {
   readonly plan?: () => SelectPlan;
 }
 
-export class FilledWindows {
-  readonly #options: FilledOptions;
+export class WindowFiller {
+  readonly #options: WindowFillerOptions;
   readonly #groups = new Map<string, KnownGroup>();
   #unitNs = HOUR_NS_BIG;
 
-  constructor(options: FilledOptions) {
+  constructor(options: WindowFillerOptions) {
     this.#options = options;
   }
 
@@ -75,7 +75,7 @@ export class FilledWindows {
    * on.
    */
   noted(window: TimeSpan, chunks: AsyncIterable<SeriesChunk>): AsyncIterable<SeriesChunk> {
-    return this.#meetingHaving(this.#noted(window, chunks));
+    return this.#meetingHaving(this.#recordGroups(window, chunks));
   }
 
   /**
@@ -90,7 +90,7 @@ export class FilledWindows {
     return plan === undefined ? chunks : meetingHaving(chunks, plan);
   }
 
-  async *#noted(
+  async *#recordGroups(
     window: TimeSpan,
     chunks: AsyncIterable<SeriesChunk>,
   ): AsyncGenerator<SeriesChunk, undefined> {
@@ -142,8 +142,8 @@ export class FilledWindows {
     const key = keyOf(chunk);
     let group = this.#groups.get(key);
     if (group !== undefined) return group;
-    if (this.#groups.size >= GROUPS_MAX) {
-      const text = `A stream with fill() must have at most ${GROUPS_MAX} groups`;
+    if (this.#groups.size >= FILLED_GROUPS_MAX) {
+      const text = `A stream with fill() must have at most ${FILLED_GROUPS_MAX} groups`;
       throw new CronosError("TOO_LARGE", text);
     }
     this.#groups.set(key, (group = { seen: 0n, filler: undefined }));
@@ -220,16 +220,16 @@ async function* meetingHaving(
  * Returns the statement without HAVING, LIMIT and ORDER BY, so that it has a row for every group
  * and window in time order.
  */
-export function allRowsOf(statement: SelectStatement): SelectStatement {
+export function withoutRowFilters(statement: SelectStatement): SelectStatement {
   return { ...statement, having: undefined, limit: 0, orderBy: [] };
 }
 
 /** Returns a statement that counts the points of each group in intervals of length `partNs`. */
-export function countOf(statement: SelectStatement, partNs: bigint): SelectStatement {
+export function pointCountStatement(statement: SelectStatement, partNs: bigint): SelectStatement {
   const call = (name: string, arg: Expression): Expression => ({ kind: "call", name, args: [arg] });
   const tags = statement.dimensions.filter(({ kind }) => kind !== "call");
   return {
-    ...allRowsOf(statement),
+    ...withoutRowFilters(statement),
     fields: [{ expression: call("count", { kind: "wildcard", type: undefined }), alias: "" }],
     dimensions: [call("time", { kind: "duration", ns: partNs, months: 0 }), ...tags],
     fill: { mode: "none" },

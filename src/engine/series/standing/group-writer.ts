@@ -8,23 +8,23 @@ import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
 import { isUniform, windowOf } from "../../../influxql/select/compile/windows.ts";
 import type { TimeInterval } from "../../../influxql/select/compile/windows.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
-import type { StatementPlace } from "../results/statement-places.ts";
-import { nameOf, tagColumnsOf, writeInto } from "../results/into.ts";
-import type { ContinuousParts } from "./continuous-parts.ts";
+import type { StatementDefaults } from "../results/statement-places.ts";
+import { targetMeasurementName, tagColumnsOf, writeSelectInto } from "../results/into.ts";
+import type { ContinuousQueryParts } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { columnsWritten } from "./statement-fields.ts";
-import { Results } from "./stale-results.ts";
+import { StaleResultRemover } from "./stale-results.ts";
 
 /** The approximate number of values that are compared with the target in one batch. */
 const VALUES_AT_ONCE = 50_000;
 
-export interface RunParts {
-  readonly place: StatementPlace;
+export interface ContinuousRunParts {
+  readonly place: StatementDefaults;
   readonly interval: TimeInterval;
-  readonly parts: ContinuousParts;
+  readonly parts: ContinuousQueryParts;
 }
 
-export interface GroupRows {
+export interface WindowResultSource {
   readonly rowsOf: (groups: TimeSpan) => AsyncIterable<SeriesChunk>;
   /**
    * Returns the groups whose old results are deleted unless the new rows include them. If omitted,
@@ -34,12 +34,15 @@ export interface GroupRows {
 }
 
 /** Writes the results of a span. Resolves with an error message if the target rejected points. */
-export type WriteGroups = (groups: TimeSpan, rows: GroupRows) => Promise<string | undefined>;
+export type WriteWindowResults = (
+  groups: TimeSpan,
+  rows: WindowResultSource,
+) => Promise<string | undefined>;
 
-export function groupWriter(
+export function windowResultWriter(
   select: SelectStatement,
-  { place, interval, parts }: RunParts,
-): WriteGroups {
+  { place, interval, parts }: ContinuousRunParts,
+): WriteWindowResults {
   const tagColumns = tagColumnsOf(select);
   const keepsTimes = select.fields.some(({ expression }) => anyExpression(expression, picksPoints));
   const isOwnTime = (time: bigint): boolean => {
@@ -48,7 +51,7 @@ export function groupWriter(
   return async (groups, { rowsOf, ownersOf }) => {
     const { into } = select;
     if (ownersOf === undefined || into === undefined) {
-      return (await writeInto(rowsOf(groups), select, parts.write)).message;
+      return (await writeSelectInto(rowsOf(groups), select, parts.write)).message;
     }
     const columns = new Set(columnsWritten(select, { place, parts }));
     let refused: string | undefined;
@@ -56,10 +59,13 @@ export function groupWriter(
     for (let { from } = groups; from < groups.to;) {
       const most = isUniform(interval) ? from + count * interval.ns : groups.to;
       const part = { from, to: most < groups.to ? most : groups.to };
-      const results = new Results(into, columns, tagColumns);
-      const { message } = await writeInto(results.noted(rowsOf(part)), select, parts.write);
+      const results = new StaleResultRemover(into, columns, tagColumns);
+      const { message } = await writeSelectInto(results.noted(rowsOf(part)), select, parts.write);
       refused ??= message;
-      const owners = (await ownersOf(part)).map((each) => ({ ...each, name: nameOf(each, into) }));
+      const owners = (await ownersOf(part)).map((each) => ({
+        ...each,
+        name: targetMeasurementName(each, into),
+      }));
       await results.removeOthers(owners, part, { place, isOwnTime, parts });
       if (results.count * 2 < VALUES_AT_ONCE) count *= 2n;
       else if (count > 1n) count /= 2n;

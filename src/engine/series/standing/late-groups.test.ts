@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
-import { LateGroups, lateSpans, readSpans, storedSpans } from "./late-groups.ts";
+import { LateWindows, lateSpans, readSpans, storedSpans } from "./late-groups.ts";
 
 const second = 1_000_000_000n;
 const intervals = { interval: 10n * second, offset: 0n, every: 0n, for: 0n };
@@ -19,8 +19,8 @@ test("lateSpans() returns the windows of the points that a query reads", () => {
   assert.deepEqual(lateSpans(batch, reads, 90n * second), [span(10n, 20n), span(30n, 40n)]);
 });
 
-test("LateGroups merges spans, and take() returns them once", () => {
-  const late = new LateGroups();
+test("LateWindows merges spans, and take() returns them once", () => {
+  const late = new LateWindows();
   late.add("q", [span(0n, 10n), span(40n, 50n)]);
   late.add("q", [span(10n, 20n)]);
   assert.deepEqual(late.of("q"), [span(0n, 20n), span(40n, 50n)]);

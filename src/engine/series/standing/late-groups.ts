@@ -5,20 +5,20 @@
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { StoredSpan } from "../state/definition-contents.ts";
-import { groupsTouched, mergeSpans } from "./continuous-schedule.ts";
+import { alignToWindows, mergeSpans } from "./continuous-schedule.ts";
 import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
 
 /** The maximum number of separate spans per query. Beyond it, they are merged into one. */
 const SPANS_MAX = 1000;
 
 /** The part of a query's plan that is needed to detect late points. */
-export interface LateReads {
+export interface LatePointFilter {
   readonly intervals: ContinuousIntervals;
   /** Returns true if the query reads the point in this row of the batch. */
   readonly readsPoint: (batch: WriteBatch, row: number) => boolean;
 }
 
-export class LateGroups {
+export class LateWindows {
   /** The spans of each query. No list is empty. */
   readonly #spans = new Map<string, readonly TimeSpan[]>();
 
@@ -67,7 +67,7 @@ export function readSpans(stored: readonly StoredSpan[] = []): TimeSpan[] {
  * Returns the windows of the batch's points that the query reads and that are earlier than
  * `before`.
  */
-export function lateSpans(batch: WriteBatch, reads: LateReads, before: bigint): TimeSpan[] {
+export function lateSpans(batch: WriteBatch, reads: LatePointFilter, before: bigint): TimeSpan[] {
   const { intervals } = reads;
   const lastSecond = Number(before / SECOND_NS) + 1;
   const spans: TimeSpan[] = [];
@@ -77,14 +77,14 @@ export function lateSpans(batch: WriteBatch, reads: LateReads, before: bigint): 
     if (second > lastSecond || !reads.readsPoint(batch, row)) continue;
     const time = BigInt(second) * SECOND_NS + BigInt(batch.nanos[row] as number);
     if (time >= before || (time >= known.from && time < known.to)) continue;
-    known = groupsTouched(intervals, { from: time, to: time + 1n });
+    known = alignToWindows(intervals, { from: time, to: time + 1n });
     spans.push(known);
   }
   return mergeSpans(spans);
 }
 
 /** Returns the earliest time in a batch in nanoseconds, rounded down to a whole second. */
-export function firstSecond({ seconds, rows }: WriteBatch): bigint {
+export function earliestSecondOfBatch({ seconds, rows }: WriteBatch): bigint {
   let first = Number.POSITIVE_INFINITY;
   for (let row = 0; row < rows; row++) first = Math.min(first, seconds[row] as number);
   return rows === 0 ? 0n : BigInt(first) * SECOND_NS;

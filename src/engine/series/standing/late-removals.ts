@@ -15,7 +15,7 @@ interface Waiting {
   points: number;
 }
 
-export class LateRemovals {
+export class PendingRetractions {
   /** The pending retractions of each query, oldest first. */
   readonly #waiting = new Map<string, Waiting>();
 

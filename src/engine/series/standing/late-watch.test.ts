@@ -5,9 +5,9 @@ import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { until } from "../../../../test/support/until.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
-import { LateWatch } from "./late-watch.ts";
+import { LatePointWatcher } from "./late-watch.ts";
 
-test("LateWatch resumes from the saved positions, and requests that they be saved", async () => {
+test("LatePointWatcher resumes from the saved positions, and requests that they be saved", async () => {
   const { shard, clock } = await openTestShard();
   const storage = new SeriesStorage({ shard, clock, onError: assert.ifError });
   const write = async (time: bigint): Promise<number> => {
@@ -18,7 +18,7 @@ test("LateWatch resumes from the saved positions, and requests that they be save
   let kept = await write(1n);
   const second = await write(2n);
   const noted: number[] = [];
-  const watch: LateWatch = new LateWatch({
+  const watch: LatePointWatcher = new LatePointWatcher({
     shard,
     clock,
     feed: new SeriesFeed(shard),

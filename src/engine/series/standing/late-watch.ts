@@ -7,7 +7,7 @@ import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import type { FedPoints, FeedReading, SeriesFeed } from "../results/series-feed.ts";
+import type { SeriesFeedPoints, SeriesFeedReader, SeriesFeed } from "../results/series-feed.ts";
 
 /**
  * The delay before the queries' positions are saved, once they are preventing the log from being
@@ -15,7 +15,7 @@ import type { FedPoints, FeedReading, SeriesFeed } from "../results/series-feed.
  */
 const SEEN_MS = 1000;
 
-export interface LateWatchOptions {
+export interface LatePointWatcherOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly feed: SeriesFeed;
@@ -23,17 +23,17 @@ export interface LateWatchOptions {
   readonly kept: () => readonly number[];
   /** Saves the current position in the queries' rows. */
   readonly keep: () => void;
-  readonly note: (fed: FedPoints) => void;
+  readonly note: (fed: SeriesFeedPoints) => void;
   readonly warn: (message: string) => void;
 }
 
-export class LateWatch {
-  readonly #options: LateWatchOptions;
-  #reader: FeedReading | undefined;
+export class LatePointWatcher {
+  readonly #options: LatePointWatcherOptions;
+  #reader: SeriesFeedReader | undefined;
   #release: (() => void) | undefined;
   #timer: Timer | undefined;
 
-  constructor(options: LateWatchOptions) {
+  constructor(options: LatePointWatcherOptions) {
     this.#options = options;
   }
 
@@ -49,7 +49,7 @@ export class LateWatch {
     this.#release = shard.holdLog(() => {
       const first = this.#firstUnseen();
       // Save the positions, so that the next attempt to trim the log gets further.
-      if (first <= this.seen) this.#keepSoon();
+      if (first <= this.seen) this.#saveSoon();
       return first;
     });
     void this.#follow(this.#reader);
@@ -63,7 +63,7 @@ export class LateWatch {
     this.#timer = undefined;
   }
 
-  async #follow(reader: FeedReading): Promise<void> {
+  async #follow(reader: SeriesFeedReader): Promise<void> {
     const { note, warn } = this.#options;
     try {
       for await (const fed of reader) {
@@ -80,7 +80,7 @@ export class LateWatch {
     return logIndex(Math.min(this.seen, ...this.#options.kept()) + 1);
   }
 
-  #keepSoon(): void {
+  #saveSoon(): void {
     this.#timer ??= this.#options.clock.after(SEEN_MS, () => {
       this.#timer = undefined;
       this.#options.keep();

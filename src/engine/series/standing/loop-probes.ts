@@ -22,14 +22,14 @@ const PER_WRITE_MAX = 16;
  * The interval between probes of a destination. It is also the minimum time for which a sent line
  * is watched.
  */
-export const PROBE_MS = 10_000;
+export const LOOP_PROBE_INTERVAL_MS = 10_000;
 /**
  * A loop has ended when no probe has returned for this long, which is more than twice the longest
  * retry delay.
  */
-export const LOOP_OVER_MS = 75_000;
+export const LOOP_CLEARED_AFTER_MS = 75_000;
 
-export interface ProbePlace {
+export interface ProbeLocation {
   readonly databaseId: number;
   readonly policy: string;
 }
@@ -54,7 +54,7 @@ export class LoopProbes {
    * Creates a probe line. `onBack` is called when the line is written to the policy that it came
    * from.
    */
-  make(from: ProbePlace, onBack: () => void): string {
+  make(from: ProbeLocation, onBack: () => void): string {
     const probe = `${MARK}${Buffer.from(this.#random.bytes(NAME_BYTES)).toString("hex")}\n`;
     const place = keyOf(from);
     this.#add(probe, { places: new Set([place]), home: { place, onBack } });
@@ -62,7 +62,7 @@ export class LoopProbes {
   }
 
   /** Finds the probes in a write, and returns those that reach this policy for the first time. */
-  arrived(lines: Uint8Array, at: ProbePlace): string[] {
+  arrived(lines: Uint8Array, at: ProbeLocation): string[] {
     const bytes = Buffer.from(lines.buffer, lines.byteOffset, lines.length);
     const fresh: string[] = [];
     let start = bytes.indexOf(MARK);
@@ -92,7 +92,7 @@ export class LoopProbes {
 }
 
 /** Samples one line that a subscription has sent, and detects when that line is written again. */
-export class EchoWatch {
+export class EchoDetector {
   readonly #clock: Clock;
   #line: string | undefined;
   /** The monotonic time at which the line was sampled. */
@@ -111,7 +111,7 @@ export class EchoWatch {
   hasEcho(lines: string, { index, newest }: { index: number; newest: number }): boolean {
     const isEcho = this.#line !== undefined && lines.includes(this.#line);
     const now = this.#clock.monotonic();
-    if (now - this.#since >= PROBE_MS) this.#dueBy ??= newest;
+    if (now - this.#since >= LOOP_PROBE_INTERVAL_MS) this.#dueBy ??= newest;
     if (this.#line === undefined || (this.#dueBy !== undefined && index >= this.#dueBy)) {
       // Copy the line, because a string slice would keep all the lines in memory.
       this.#line = Buffer.from(lines.slice(0, lines.indexOf("\n") + 1)).toString();
@@ -122,6 +122,6 @@ export class EchoWatch {
   }
 }
 
-function keyOf({ databaseId, policy }: ProbePlace): string {
+function keyOf({ databaseId, policy }: ProbeLocation): string {
   return `${databaseId} ${policy}`;
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PointTimes } from "./point-times.ts";
+import { PointTimeAllocator } from "./point-times.ts";
 
-test("PointTimes gives each event of a series a distinct time within its millisecond", () => {
-  const times = new PointTimes(1000);
+test("PointTimeAllocator gives each event of a series a distinct time within its millisecond", () => {
+  const times = new PointTimeAllocator(1000);
   const timeOf = (at: number, offset: number, series = "m", partition = 0): bigint => {
     return times.timeOf({ at, partition, offset }, series, 2);
   };

@@ -14,9 +14,9 @@ import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 const COUNTS_MAX = 10_000;
 const HALF_MS = 500_000;
 
-export type EventPlace = Pick<DecodedEvent, "at" | "partition" | "offset">;
+export type EventTimeAndOffset = Pick<DecodedEvent, "at" | "partition" | "offset">;
 
-export class PointTimes {
+export class PointTimeAllocator {
   /** The counters by due time and series, oldest first. */
   readonly #counts = new Map<string, { readonly at: number; count: number }>();
   /** The latest due time for which counters may be missing. */
@@ -33,7 +33,11 @@ export class PointTimes {
   /**
    * Returns an event's timestamp in Unix nanoseconds. `partitions` is the topic's partition count.
    */
-  timeOf({ at, partition, offset }: EventPlace, series: string, partitions: number): bigint {
+  timeOf(
+    { at, partition, offset }: EventTimeAndOffset,
+    series: string,
+    partitions: number,
+  ): bigint {
     const start = BigInt(at) * MS_NS;
     const key = `${at} ${series}`;
     const known = this.#counts.get(key);

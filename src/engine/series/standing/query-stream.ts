@@ -18,8 +18,8 @@ import { MS_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts"
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import type { FilledWindows } from "./filled-windows.ts";
-import type { Fed, FedPoints, SeriesFeed } from "../results/series-feed.ts";
+import type { WindowFiller } from "./filled-windows.ts";
+import type { SeriesFeedItem, SeriesFeedPoints, SeriesFeed } from "../results/series-feed.ts";
 
 /** How long late points are collected before their window is sent again. */
 export const LATE_WAIT_MS = 50;
@@ -73,8 +73,8 @@ export interface StreamSource {
   readonly selectFrom: (batches: readonly WriteBatch[]) => AsyncIterable<SeriesChunk>;
   /** Runs the query over all stored points of a window. */
   readonly selectWindow: (window: StreamWindow) => AsyncIterable<SeriesChunk>;
-  /** Creates a stream's `FilledWindows`. It is set only if the query has fill(). */
-  readonly fill?: () => FilledWindows;
+  /** Creates a stream's `WindowFiller`. It is set only if the query has fill(). */
+  readonly fill?: () => WindowFiller;
   /**
    * Returns the time before which retention may have deleted points. If omitted, no points expire.
    */
@@ -124,7 +124,7 @@ export function streamQuery(options: QueryStreamOptions): AsyncIterableIterator<
 }
 
 async function* rowItems(
-  reader: AsyncIterableIterator<Fed>,
+  reader: AsyncIterableIterator<SeriesFeedItem>,
   source: StreamSource,
 ): AsyncGenerator<StreamItem, undefined> {
   for await (const fed of reader) {
@@ -152,20 +152,23 @@ interface OpenWindow extends StreamWindow {
 }
 
 class WindowStream {
-  readonly #reader: AsyncIterableIterator<Fed>;
+  readonly #reader: AsyncIterableIterator<SeriesFeedItem>;
   readonly #clock: Clock;
   readonly #source: StreamSource;
   readonly #windowOf: (time: bigint) => StreamWindow;
   /** The windows that have unsent changes, by start time. */
   readonly #open = new Map<bigint, OpenWindow>();
-  readonly #filled: FilledWindows | undefined;
+  readonly #filled: WindowFiller | undefined;
   /**
    * The next window that a stream with fill() sends. Only earlier windows are tracked in `#open`.
    */
   #next: StreamWindow | undefined;
   #last = 0;
 
-  constructor(reader: AsyncIterableIterator<Fed>, { clock, source, token }: QueryStreamOptions) {
+  constructor(
+    reader: AsyncIterableIterator<SeriesFeedItem>,
+    { clock, source, token }: QueryStreamOptions,
+  ) {
     this.#reader = reader;
     this.#clock = clock;
     this.#source = source;
@@ -181,7 +184,7 @@ class WindowStream {
     if (this.#next !== undefined) await this.#filled?.begin(spanOf(this.#next));
     for (;;) {
       const result = await this.#nextOrDue(next);
-      if (result === "due") yield* this.#giveDue();
+      if (result === "due") yield* this.#sendDue();
       else if (result.done === true) return undefined;
       else {
         next = this.#reader.next();
@@ -189,13 +192,15 @@ class WindowStream {
         if (result.value.kind === "gap") {
           if (this.#next !== undefined) await this.#filled?.begin(spanOf(this.#next));
           yield { kind: "gap", token: this.#token() };
-        } else this.#note(result.value);
+        } else this.#markWindows(result.value);
       }
     }
   }
 
   /** Waits for the next write, or resolves with "due" if a window becomes due first. */
-  #nextOrDue(next: Promise<IteratorResult<Fed>>): Promise<IteratorResult<Fed> | "due"> {
+  #nextOrDue(
+    next: Promise<IteratorResult<SeriesFeedItem>>,
+  ): Promise<IteratorResult<SeriesFeedItem> | "due"> {
     const ats = Array.from(this.#open.values(), ({ at }) => at);
     if (this.#next !== undefined) ats.push(filledAt(this.#next));
     const first = Math.min(...ats);
@@ -208,7 +213,7 @@ class WindowStream {
   }
 
   /** Sends the windows of a stream with fill() that have ended. */
-  async *#giveFilled(now: number): AsyncGenerator<StreamItem, undefined> {
+  async *#sendFilled(now: number): AsyncGenerator<StreamItem, undefined> {
     let next = this.#next;
     const filled = this.#filled;
     if (next === undefined || filled === undefined) return undefined;
@@ -232,9 +237,9 @@ class WindowStream {
     return undefined;
   }
 
-  async *#giveDue(): AsyncGenerator<StreamItem, undefined> {
+  async *#sendDue(): AsyncGenerator<StreamItem, undefined> {
     const now = this.#clock.now();
-    yield* this.#giveFilled(now);
+    yield* this.#sendFilled(now);
     const due = [...this.#open.values()].filter(({ at }) => at <= now);
     const kept = this.#source.keptFrom?.();
     const lost = due.filter(({ start }) => kept !== undefined && start < kept);
@@ -254,7 +259,7 @@ class WindowStream {
     return undefined;
   }
 
-  #note({ batches, removals }: FedPoints): void {
+  #markWindows({ batches, removals }: SeriesFeedPoints): void {
     const { reads } = this.#source;
     for (const { policyId, measurementId, time } of removals) {
       if (reads(policyId, measurementId)) this.#touch(this.#windowOf(time));

@@ -3,10 +3,10 @@
  * integer field. Retries begin with one window, and double in size while they succeed.
  */
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { LateGroups } from "./late-groups.ts";
+import { LateWindows } from "./late-groups.ts";
 
-export class RejectedGroups {
-  readonly #groups = new LateGroups();
+export class RejectedWindows {
+  readonly #groups = new LateWindows();
   /**
    * The time at which each query's next retry begins, so that a permanently rejected window does
    * not block the others.

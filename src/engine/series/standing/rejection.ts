@@ -3,14 +3,14 @@ import type { Target } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import { fieldTypeNames } from "../../../models/series/columns/field-type.ts";
 
-export interface Rejection {
+export interface TargetRejection {
   readonly message: string;
   /** Whether the same results may be accepted later. */
   readonly canPass: boolean;
 }
 
 /** Classifies the error message of a write, and appends a hint if there is one. */
-export function rejectionOf(message: string, target: Target | undefined): Rejection {
+export function parseTargetRejection(message: string, target: Target | undefined): TargetRejection {
   const canPass = !message.startsWith("partial write: points beyond retention policy");
   return { message: message + helpFor(message, target), canPass };
 }

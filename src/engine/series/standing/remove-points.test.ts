@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
-import type { Fed } from "../results/series-feed.ts";
+import type { SeriesFeedItem } from "../results/series-feed.ts";
 import { findPoints, removePoints } from "./remove-points.ts";
 
 test("removePoints() removes only the given times, and the feed reports them", async () => {
@@ -17,7 +17,7 @@ test("removePoints() removes only the given times, and the feed reports them", a
   await removePoints(points(1n, 3n, 4n), db);
   const left = [{ tags: [["host", "a"]], times: new Set([2n]) }];
   assert.deepEqual(await findPoints(points(1n, 2n, 3n), db), left);
-  const { value }: IteratorResult<Fed, undefined> = await reader.next();
+  const { value }: IteratorResult<SeriesFeedItem, undefined> = await reader.next();
   assert.ok(value?.kind === "points");
   const told = value.removals.map(({ time, seriesIds }) => [time, seriesIds.length]);
   assert.deepEqual(told, [

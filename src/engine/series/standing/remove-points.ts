@@ -3,10 +3,10 @@ import { paceOn } from "../../../influxql/select/plan/pacer.ts";
 import { binaryOf } from "../../../models/series/index/series-tags.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { storedOf } from "../points/point-views.ts";
-import type { SinglePoints } from "../points/point-views.ts";
+import { findStoredPoints } from "../points/point-views.ts";
+import type { IndividualPoints } from "../points/point-views.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import type { SeriesTimes, TargetPoints } from "./continuous-parts.ts";
+import type { TaggedTimestamps, TargetPoints } from "./continuous-parts.ts";
 
 interface PointParts {
   readonly shard: Shard;
@@ -15,10 +15,16 @@ interface PointParts {
 }
 
 /** Returns the given points that exist. */
-export async function findPoints(points: TargetPoints, parts: PointParts): Promise<SeriesTimes[]> {
+export async function findPoints(
+  points: TargetPoints,
+  parts: PointParts,
+): Promise<TaggedTimestamps[]> {
   const { series, ...asked } = idsOf(points, parts);
   if (series.size === 0) return [];
-  const stored = await storedOf(await parts.models.points.views(paceOn(parts.clock)), asked);
+  const stored = await findStoredPoints(
+    await parts.models.points.views(paceOn(parts.clock)),
+    asked,
+  );
   return [...series].flatMap(([id, { tags }]) => {
     const times = stored.get(id);
     return times === undefined ? [] : [{ tags, times }];
@@ -34,9 +40,9 @@ export async function removePoints(points: TargetPoints, parts: PointParts): Pro
   if (series.size > 0) await parts.models.points.takeBack(asked);
 }
 
-interface StoredSeries extends SinglePoints {
+interface StoredSeries extends IndividualPoints {
   /** The requested series that exist, by id. */
-  readonly series: ReadonlyMap<number, SeriesTimes>;
+  readonly series: ReadonlyMap<number, TaggedTimestamps>;
 }
 
 function idsOf({ target, name, series }: TargetPoints, parts: PointParts): StoredSeries {
@@ -44,7 +50,7 @@ function idsOf({ target, name, series }: TargetPoints, parts: PointParts): Store
   const database = catalog.needDatabase(target.database);
   const { id: policyId } = catalog.needPolicy(database, target.policy);
   const measurementId = catalog.measurement(database, name)?.id;
-  const found = new Map<number, SeriesTimes>();
+  const found = new Map<number, TaggedTimestamps>();
   for (const each of measurementId === undefined ? [] : series) {
     const present = each.tags.filter(([, value]) => value !== "");
     const stored = present.map(([key, value]) => [binaryOf(key), binaryOf(value)] as const);

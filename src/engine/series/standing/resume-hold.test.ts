@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { logIndex } from "../../../base/ids.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import { RESUME_MS, ResumeHold } from "./resume-hold.ts";
+import { STREAM_RESUME_MS, StreamLogRetention } from "./resume-hold.ts";
 
-test("ResumeHold retains the recent log for streams, also after they disconnect", async () => {
+test("StreamLogRetention retains the recent log for streams, also after they disconnect", async () => {
   const clock = new SimulatedClock();
   let first = (): LogIndex => logIndex(1);
   const shard = {
@@ -15,16 +15,16 @@ test("ResumeHold retains the recent log for streams, also after they disconnect"
       return () => {};
     },
   };
-  const hold = new ResumeHold(shard, clock);
+  const hold = new StreamLogRetention(shard, clock);
   assert.equal(first(), 11, "without streams nothing is held");
   hold.begin();
   shard.durableIndex = logIndex(20);
   assert.equal(first(), 11, "what was written since the stream began");
-  await clock.advance(RESUME_MS);
+  await clock.advance(STREAM_RESUME_MS);
   shard.durableIndex = logIndex(30);
   assert.equal(first(), 21);
   hold.end();
-  await clock.advance(RESUME_MS - 1);
+  await clock.advance(STREAM_RESUME_MS - 1);
   assert.equal(first(), 21);
   await clock.advance(1);
   assert.equal(first(), 31, "nobody comes back any more");

@@ -1,9 +1,9 @@
 /**
- * Retains the last RESUME_MS of the log while streams are open, and for that long after the last
- * stream ends. A stream that loses its connection can then resume without a gap.
+ * Retains the last STREAM_RESUME_MS of the log while streams are open, and for that long after the
+ * last stream ends. A stream that loses its connection can then resume without a gap.
  *
  *   marks:   12:00 → record 40    12:03 → record 90    12:06 → record 130
- *   at 12:08 the log is held from record 90 on: the newest mark that is RESUME_MS old
+ *   at 12:08 the log is held from record 90 on: the newest mark that is STREAM_RESUME_MS old
  *
  * A mark is added each time the log is about to be trimmed, so no timers are needed.
  */
@@ -13,7 +13,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 
 /** How long a disconnected stream can resume without a gap. */
-export const RESUME_MS = 5 * 60_000;
+export const STREAM_RESUME_MS = 5 * 60_000;
 
 interface Mark {
   readonly at: number;
@@ -21,7 +21,7 @@ interface Mark {
   readonly index: LogIndex;
 }
 
-export class ResumeHold {
+export class StreamLogRetention {
   readonly #shard: Pick<Shard, "durableIndex">;
   readonly #clock: Clock;
   /** The marks, oldest first. The list is empty if no stream needs the log. */
@@ -36,7 +36,7 @@ export class ResumeHold {
   }
 
   get isNeeded(): boolean {
-    return this.#streams > 0 || this.#lastEnd > this.#clock.now() - RESUME_MS;
+    return this.#streams > 0 || this.#lastEnd > this.#clock.now() - STREAM_RESUME_MS;
   }
 
   /** Must be called when a stream is opened. */
@@ -51,7 +51,7 @@ export class ResumeHold {
   }
 
   #first(): LogIndex {
-    const since = this.#clock.now() - RESUME_MS;
+    const since = this.#clock.now() - STREAM_RESUME_MS;
     if (this.isNeeded) this.#mark();
     else this.#marks = [];
     while ((this.#marks[1]?.at ?? Number.POSITIVE_INFINITY) <= since) this.#marks.shift();

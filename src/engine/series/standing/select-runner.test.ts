@@ -8,7 +8,7 @@ import type { SeriesChunk } from "../../../influxql/result.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { SelectRunner } from "./select-runner.ts";
-import { withinSpan } from "./statement-span.ts";
+import { restrictToTimeSpan } from "./statement-span.ts";
 
 async function rowsOf(chunks: AsyncIterable<SeriesChunk>): Promise<string[]> {
   const rows: string[] = [];
@@ -26,7 +26,7 @@ test("SelectRunner reads all points in a span, or only the points of a write", a
   const [statement] = parseQuery("SELECT v, host FROM cpu WHERE host = 'a' OR v > 7");
   assert.ok(statement?.kind === "select");
   const place = { database: "db", policy: "" };
-  const within = withinSpan(statement, { from: 2n, to: 9n });
+  const within = restrictToTimeSpan(statement, { from: 2n, to: 9n });
   assert.deepEqual(await rowsOf(runner.stored(within, place)), ["5 1 a"]);
   const { policyId } = a;
   const points = [

@@ -31,14 +31,14 @@ import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
 import { BatchSelectData } from "../state/batch-select-data.ts";
-import { placesIn } from "../results/series-feed.ts";
+import { affectedMeasurements } from "../results/series-feed.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import type { Reads, StatementPlace } from "../results/statement-places.ts";
-import { openToSelect, storedData } from "../state/open-to-select.ts";
-import type { OpenToSelect } from "../state/open-to-select.ts";
+import type { SourcePredicate, StatementDefaults } from "../results/statement-places.ts";
+import { openSelectSnapshot, openLocalSelectData } from "../state/open-to-select.ts";
+import type { SelectSnapshot } from "../state/open-to-select.ts";
 import { StoredSelectData, TagCache } from "../state/stored-select-data.ts";
-import { typeSpansOf, within } from "../state/type-spans.ts";
-import type { TypeSpan } from "../state/type-spans.ts";
+import { splitAtTypeChanges, restrictDataToSpan } from "../state/type-spans.ts";
+import type { UniformTypeSpan } from "../state/type-spans.ts";
 
 const limits: SelectLimits = {
   seriesMax: 0,
@@ -62,7 +62,7 @@ export class SelectRunner {
   readonly #tags: TagCache;
   /** Caches of derived data, shared by all queries that process the same write. */
   readonly #batches = new WeakMap<readonly WriteBatch[], BatchSelectData>();
-  readonly #spans = new WeakMap<readonly WriteBatch[], readonly TypeSpan[]>();
+  readonly #spans = new WeakMap<readonly WriteBatch[], readonly UniformTypeSpan[]>();
   readonly #measurements = new WeakMap<readonly WriteBatch[], readonly MeasurementInfo[]>();
 
   constructor(options: SelectRunnerOptions) {
@@ -75,7 +75,7 @@ export class SelectRunner {
    */
   async *stored(
     statement: SelectStatement,
-    place: StatementPlace,
+    place: StatementDefaults,
     options: Partial<Pick<SelectContext, "signal" | "wants" | "seamless">> = {},
   ): AsyncGenerator<SeriesChunk, undefined> {
     const opening = this.#open(options.signal);
@@ -94,7 +94,7 @@ export class SelectRunner {
    */
   async reach(
     statement: SelectStatement,
-    place: StatementPlace,
+    place: StatementDefaults,
     { seamless, groups }: { seamless: SeamlessSpan; groups: readonly NamedGroup[] },
   ): Promise<Reach> {
     const { data, shards, release } = await this.#open();
@@ -110,7 +110,7 @@ export class SelectRunner {
   /** Returns the groups that the retracted points belonged to. */
   groupsOf(
     statement: SelectStatement,
-    place: StatementPlace,
+    place: StatementDefaults,
     removals: readonly Removal[],
   ): Promise<NamedGroup[]> {
     const data = this.#batchData(removals.map(batchOfRemoval));
@@ -118,17 +118,17 @@ export class SelectRunner {
   }
 
   /** Returns warnings about likely mistakes in a statement, without running it. */
-  mistakes(statement: SelectStatement, place: StatementPlace): readonly string[] {
+  mistakes(statement: SelectStatement, place: StatementDefaults): readonly string[] {
     return this.#withContext(place, (context) => warnOfMistakes(statement, context));
   }
 
   /** Plans a statement against the current schema. */
-  plan(statement: SelectStatement, place: StatementPlace): SelectPlan {
+  plan(statement: SelectStatement, place: StatementDefaults): SelectPlan {
     return this.#withContext(place, (context) => planAlone(statement, context));
   }
 
-  #withContext<T>(place: StatementPlace, use: (context: SelectContext) => T): T {
-    const data = storedData({ ...this.#options, tags: this.#tags });
+  #withContext<T>(place: StatementDefaults, use: (context: SelectContext) => T): T {
+    const data = openLocalSelectData({ ...this.#options, tags: this.#tags });
     try {
       return use(this.#context(data, place));
     } finally {
@@ -136,9 +136,10 @@ export class SelectRunner {
     }
   }
 
-  #open(signal?: CancelSignal): OpenToSelect | Promise<OpenToSelect> {
+  #open(signal?: CancelSignal): SelectSnapshot | Promise<SelectSnapshot> {
     const { models, clock } = this.#options;
-    const open = () => openToSelect({ ...this.#options, tags: this.#tags }, paceOn(clock, signal));
+    const open = () =>
+      openSelectSnapshot({ ...this.#options, tags: this.#tags }, paceOn(clock, signal));
     // Wait for direct writes that began before the query was defined, because they bypass the feed.
     return models.spread.directWritesDone()?.then(open) ?? open();
   }
@@ -146,12 +147,12 @@ export class SelectRunner {
   /** Runs a SELECT without functions over only the points of these durable batches. */
   async *batches(
     statement: SelectStatement,
-    place: StatementPlace,
+    place: StatementDefaults,
     batches: readonly WriteBatch[],
   ): AsyncGenerator<SeriesChunk> {
     const data = this.#dataOf(batches);
     for (const span of this.#spansOf(batches)) {
-      yield* executeSelect(statement, this.#context(within(data, span), place));
+      yield* executeSelect(statement, this.#context(restrictDataToSpan(data, span), place));
     }
   }
 
@@ -161,7 +162,7 @@ export class SelectRunner {
    */
   mayFind(
     condition: Expression | undefined,
-    reads: Reads,
+    reads: SourcePredicate,
     batches: readonly WriteBatch[],
   ): boolean {
     const data = this.#dataOf(batches);
@@ -172,10 +173,10 @@ export class SelectRunner {
     });
   }
 
-  #spansOf(batches: readonly WriteBatch[]): readonly TypeSpan[] {
+  #spansOf(batches: readonly WriteBatch[]): readonly UniformTypeSpan[] {
     return getOrCreate(this.#spans, batches, () => {
       const { shard, models } = this.#options;
-      return typeSpansOf(batches, { view: shard.tip, catalog: models.catalog });
+      return splitAtTypeChanges(batches, { view: shard.tip, catalog: models.catalog });
     });
   }
 
@@ -187,7 +188,7 @@ export class SelectRunner {
     const known = this.#measurements.get(batches);
     if (known !== undefined) return known;
     const { catalog } = this.#options.models;
-    const found = placesIn(batches).flatMap(({ policyId, measurementId }) => {
+    const found = affectedMeasurements(batches).flatMap(({ policyId, measurementId }) => {
       const name = catalog.measurementById(measurementId)?.name;
       const info = name === undefined ? undefined : data.measurement(policyId, name);
       return info === undefined ? [] : [info];
@@ -213,7 +214,7 @@ export class SelectRunner {
     return new BatchSelectData(stored, batches);
   }
 
-  #context(data: SelectData, { database, policy }: StatementPlace): SelectContext {
+  #context(data: SelectData, { database, policy }: StatementDefaults): SelectContext {
     const { clock, random, queryMemory } = this.#options;
     return {
       ...paceOn(clock),

@@ -12,10 +12,10 @@ import { BindingRunner, BindingMember } from "../../events/binding-runner.ts";
 import { bindingGroup } from "../../events/bound-groups.ts";
 import { bindingLine } from "./binding-point.ts";
 import type { BindingSpec } from "./binding-point.ts";
-import type { FeedWorkOptions } from "./feed-consumer.ts";
-import { PointTimes } from "./point-times.ts";
-import type { EventPlace } from "./point-times.ts";
-import type { BindingContent } from "../state/definition-contents.ts";
+import type { FeedTaskOptions } from "./feed-consumer.ts";
+import { PointTimeAllocator } from "./point-times.ts";
+import type { EventTimeAndOffset } from "./point-times.ts";
+import type { StoredSeriesBinding } from "../state/definition-contents.ts";
 
 /** The maximum number of events that are delivered but not written yet. */
 const CREDITS = 5000;
@@ -33,18 +33,18 @@ export interface BindingPlan extends BindingSpec {
 }
 
 export interface SeriesBindingsOptions extends Omit<
-  FeedWorkOptions<BindingContent>,
+  FeedTaskOptions<StoredSeriesBinding>,
   "shard" | "feed"
 > {
   readonly model: EventsModel;
   /** Parses a binding's statement. */
-  readonly plan: (binding: Defined<BindingContent>) => BindingPlan;
+  readonly plan: (binding: Defined<StoredSeriesBinding>) => BindingPlan;
   /** Writes lines with times in ns into the binding's target. Must not throw. */
-  readonly write: (tx: Transaction, binding: Defined<BindingContent>, lines: string) => void;
+  readonly write: (tx: Transaction, binding: Defined<StoredSeriesBinding>, lines: string) => void;
   /** Returns why the binding's target cannot be written now, or undefined if it can. */
-  readonly check: (binding: Defined<BindingContent>) => string | undefined;
+  readonly check: (binding: Defined<StoredSeriesBinding>) => string | undefined;
   /** Throws LIMIT_EXCEEDED if the target has used up its quota. The events then wait. */
-  readonly checkRoom: (binding: Defined<BindingContent>) => void;
+  readonly checkRoom: (binding: Defined<StoredSeriesBinding>) => void;
 }
 
 export class SeriesBindings {
@@ -100,21 +100,21 @@ export class SeriesBindings {
 /** Runs one binding as a member of its consumer group. */
 class BoundTopic {
   readonly #options: SeriesBindingsOptions;
-  readonly binding: Defined<BindingContent>;
+  readonly binding: Defined<StoredSeriesBinding>;
   problem: string | undefined;
   readonly #plan: BindingPlan;
-  readonly #times: PointTimes;
+  readonly #times: PointTimeAllocator;
   #member: BindingMember;
   /** Set while the database is full. The binding has left its group, so events stay queued. */
-  #roomTimer: Timer | undefined;
+  #quotaTimer: Timer | undefined;
   #hasEnded = false;
   #isStopped = false;
 
-  constructor(options: SeriesBindingsOptions, binding: Defined<BindingContent>) {
+  constructor(options: SeriesBindingsOptions, binding: Defined<StoredSeriesBinding>) {
     this.#options = options;
     this.binding = binding;
     this.#plan = options.plan(binding);
-    this.#times = new PointTimes(options.clock.now());
+    this.#times = new PointTimeAllocator(options.clock.now());
     this.#member = this.#join();
   }
 
@@ -133,7 +133,7 @@ class BoundTopic {
   }
 
   /** Checks the quota. If it is exceeded, polls until there is space and then rejoins the group. */
-  #hasRoom(): boolean {
+  #isWithinQuota(): boolean {
     const { checkRoom, clock } = this.#options;
     try {
       checkRoom(this.binding);
@@ -142,9 +142,9 @@ class BoundTopic {
       const problem = `waits: ${toCronosError(error).message}`;
       if (problem !== this.problem) this.#warn(problem);
       this.problem = problem;
-      this.#roomTimer = clock.after(FULL_RETRY_MS, () => {
-        if (this.#isStopped || !this.#hasRoom()) return;
-        this.#roomTimer = this.problem = undefined;
+      this.#quotaTimer = clock.after(FULL_RETRY_MS, () => {
+        if (this.#isStopped || !this.#isWithinQuota()) return;
+        this.#quotaTimer = this.problem = undefined;
         this.#member = this.#join();
       });
       return false;
@@ -157,14 +157,14 @@ class BoundTopic {
 
   stop(): Promise<void> {
     this.#isStopped = true;
-    this.#roomTimer?.cancel();
+    this.#quotaTimer?.cancel();
     return this.#member.leave();
   }
 
   deliver(delivery: Delivery): boolean {
     const { model, check, write } = this.#options;
-    if (this.#roomTimer === undefined && !this.#hasRoom()) void this.#member.leave();
-    if (this.#roomTimer !== undefined) {
+    if (this.#quotaTimer === undefined && !this.#isWithinQuota()) void this.#member.leave();
+    if (this.#quotaTimer !== undefined) {
       // A postponed delivery does not count as an attempt.
       const error = this.problem ?? "";
       this.#member.settle(delivery, { ok: false, error, delayMs: POSTPONE_MS, isPostponed: true });
@@ -174,7 +174,7 @@ class BoundTopic {
       const refused = check(this.binding);
       if (refused !== undefined) throw new Error(refused);
       const { length } = model.catalog.get(this.#plan.topic).partitions;
-      const timeOf = (event: EventPlace, series: string): bigint => {
+      const timeOf = (event: EventTimeAndOffset, series: string): bigint => {
         return this.#times.timeOf(event, series, length);
       };
       const lines = delivery.events.map((event) => {
@@ -192,7 +192,7 @@ class BoundTopic {
 
   ended(reason: string): void {
     this.#hasEnded = true;
-    this.#roomTimer?.cancel();
+    this.#quotaTimer?.cancel();
     this.problem = `ended: ${reason}`;
     const { shown, warn } = this.#options;
     warn(`Binding ${shown(this.binding)} ${this.problem}`);

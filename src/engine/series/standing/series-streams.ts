@@ -18,18 +18,22 @@ import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
-import { allRowsOf, countOf, FilledWindows } from "./filled-windows.ts";
+import { withoutRowFilters, pointCountStatement, WindowFiller } from "./filled-windows.ts";
 import { streamQuery } from "./query-stream.ts";
 import type { StreamItem, StreamSource, StreamToken, StreamWindow } from "./query-stream.ts";
-import { ResumeHold } from "./resume-hold.ts";
+import { StreamLogRetention } from "./resume-hold.ts";
 import type { SelectRunner } from "./select-runner.ts";
 import type { SeriesFeed } from "../results/series-feed.ts";
-import { withinSpan } from "./statement-span.ts";
+import { restrictToTimeSpan } from "./statement-span.ts";
 import { LagWarnings } from "../results/standing-report.ts";
-import type { StandingReport } from "../results/standing-report.ts";
-import { keptFrom, policyIdsOf, statementReads } from "../results/statement-places.ts";
-import type { StatementPlace } from "../results/statement-places.ts";
-import { streamStatement } from "./stream-statement.ts";
+import type { SeriesTaskReport } from "../results/standing-report.ts";
+import {
+  sourcesRetainedFrom,
+  policyIdsOf,
+  sourcePredicateOf,
+} from "../results/statement-places.ts";
+import type { StatementDefaults } from "../results/statement-places.ts";
+import { parseStreamStatement } from "./stream-statement.ts";
 import type { StreamStatement } from "./stream-statement.ts";
 
 /** The maximum number of open streams. */
@@ -83,7 +87,7 @@ export class SeriesStreams {
   readonly #options: SeriesStreamsOptions;
   readonly #statements = new Map<string, SharedStatement>();
   readonly #open = new Map<AsyncIterableIterator<StreamItem>, OpenStream>();
-  readonly #resume: ResumeHold;
+  readonly #resume: StreamLogRetention;
   /** The lag warning state of each statement, by its title in messages. */
   #lags = new Map<string, LagWarnings>();
   #lagTimer: Timer | undefined;
@@ -91,7 +95,7 @@ export class SeriesStreams {
 
   constructor(options: SeriesStreamsOptions) {
     this.#options = options;
-    this.#resume = new ResumeHold(options.shard, options.clock);
+    this.#resume = new StreamLogRetention(options.shard, options.clock);
   }
 
   /** The number of open streams. */
@@ -169,8 +173,8 @@ export class SeriesStreams {
   }
 
   /** One report for each statement, with the lag of its slowest client. */
-  get reports(): readonly StandingReport[] {
-    const reports = new Map<string, StandingReport>();
+  get reports(): readonly SeriesTaskReport[] {
+    const reports = new Map<string, SeriesTaskReport>();
     const now = this.#options.clock.now();
     for (const { request, busySince } of this.#open.values()) {
       const { database, text: name } = request;
@@ -218,18 +222,18 @@ export class SeriesStreams {
     const { catalog, clock, runner } = this.#options;
     const now = BigInt(clock.now()) * 1_000_000n;
     const { text, parameters, database, policy = "" } = request;
-    const query = streamStatement(text, now, parameters);
+    const query = parseStreamStatement(text, now, parameters);
     const place = { database, policy };
-    const reads = statementReads(query.statement, place, catalog);
+    const reads = sourcePredicateOf(query.statement, place, catalog);
     const rows: SharedRows = new WeakMap();
     const ofBatches = (batches: readonly WriteBatch[]): Promise<readonly SeriesChunk[]> => {
       return getOrCreate(rows, batches, () => {
         return collected(runner.batches(query.statement, place, batches));
       });
     };
-    const windowed = query.isFilled ? allRowsOf(query.statement) : query.statement;
+    const windowed = query.isFilled ? withoutRowFilters(query.statement) : query.statement;
     const ofWindow = this.#sharedWindows(query, (window) =>
-      runner.stored(withinSpan(windowed, { from: window.start, to: window.end }), place),
+      runner.stored(restrictToTimeSpan(windowed, { from: window.start, to: window.end }), place),
     );
     const { early } = query;
     const policies = policyIdsOf(query.statement, place, catalog);
@@ -242,7 +246,7 @@ export class SeriesStreams {
       reads,
       keptFrom: () => {
         const time = BigInt(clock.now()) * 1_000_000n;
-        return keptFrom(query.statement, place, { catalog, now: time });
+        return sourcesRetainedFrom(query.statement, place, { catalog, now: time });
       },
       mayHave: (batches) => {
         try {
@@ -260,12 +264,14 @@ export class SeriesStreams {
     return { source, check, warnings: () => runner.mistakes(query.statement, place) };
   }
 
-  #filledWindows(statement: SelectStatement, place: StatementPlace): FilledWindows {
+  #filledWindows(statement: SelectStatement, place: StatementDefaults): WindowFiller {
     const { runner } = this.#options;
-    return new FilledWindows({
+    return new WindowFiller({
       isLinear: statement.fill?.mode === "linear",
-      select: (span) => runner.stored(withinSpan(allRowsOf(statement), span), place),
-      count: (span, partNs) => runner.stored(withinSpan(countOf(statement, partNs), span), place),
+      select: (span) =>
+        runner.stored(restrictToTimeSpan(withoutRowFilters(statement), span), place),
+      count: (span, partNs) =>
+        runner.stored(restrictToTimeSpan(pointCountStatement(statement, partNs), span), place),
       ...(statement.having && { plan: () => runner.plan(statement, place) }),
     });
   }

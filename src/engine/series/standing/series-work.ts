@@ -14,33 +14,37 @@ import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { EngineStats } from "../../common/metrics.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { WorkKind, WorkPermissions } from "../results/work-users.ts";
-import type { FeedWorkOptions } from "./feed-consumer.ts";
+import type { SeriesTaskKind, SeriesTaskPermissions } from "../results/work-users.ts";
+import type { FeedTaskOptions } from "./feed-consumer.ts";
 import type { SelectRunnerOptions } from "./select-runner.ts";
 import { SeriesBindings } from "./series-bindings.ts";
 import type { BindingPlan } from "./series-bindings.ts";
 import { ContinuousCopier } from "./continuous-copier.ts";
 import { continuousPlan } from "./continuous-plan.ts";
 import type { ContinuousPlan } from "./continuous-plan.ts";
-import type { ContinuousParts } from "./continuous-parts.ts";
+import type { ContinuousQueryParts } from "./continuous-parts.ts";
 import { ContinuousRunner } from "./continuous-runner.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { copyPlan } from "./copy-plan.ts";
+import { planCopyingQuery } from "./copy-plan.ts";
 import { findPoints, removePoints } from "./remove-points.ts";
 import { SelectRunner } from "./select-runner.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
-import type { BindingContent } from "../state/definition-contents.ts";
+import type { StoredSeriesBinding } from "../state/definition-contents.ts";
 import { SeriesStreams } from "./series-streams.ts";
 import { subscriptionFilter } from "./subscription-filter.ts";
 import { SubscriptionSender } from "./subscription-sender.ts";
 import type { SendPoints } from "./subscription-sender.ts";
-import type { ShowDefined, StandingReport, StandingState } from "../results/standing-report.ts";
+import type {
+  FormatDefinitionName,
+  SeriesTaskReport,
+  SeriesTaskStatus,
+} from "../results/standing-report.ts";
 import { measurementsIn } from "../results/statement-places.ts";
-import { WorkUsers } from "../results/work-users.ts";
+import { SeriesTaskOwners } from "../results/work-users.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
 import { FeedBypass } from "./feed-bypass.ts";
 
-export interface SeriesWorkOptions extends SelectRunnerOptions {
+export interface SeriesTasksOptions extends SelectRunnerOptions {
   readonly writes: SeriesWriteService;
   /** Throws LIMIT_EXCEEDED if the database has used up its storage quota. */
   readonly checkRoom: (database: string) => void;
@@ -50,15 +54,15 @@ export interface SeriesWorkOptions extends SelectRunnerOptions {
    * opened with a sender.
    */
   readonly sendPoints: SendPoints | undefined;
-  readonly rights: WorkPermissions;
+  readonly rights: SeriesTaskPermissions;
   readonly warn: (message: string) => void;
 }
 
-export class SeriesWork {
+export class SeriesTasks {
   readonly streams: SeriesStreams;
-  readonly users: WorkUsers;
+  readonly users: SeriesTaskOwners;
   readonly bypass: FeedBypass;
-  readonly #options: SeriesWorkOptions;
+  readonly #options: SeriesTasksOptions;
   readonly #feed: SeriesFeed;
   readonly #runner: SelectRunner;
   readonly #continuous: ContinuousRunner;
@@ -69,15 +73,15 @@ export class SeriesWork {
   readonly #plans = new Map<string, ContinuousPlan>();
   /** The cached SELECT statements of all continuous queries. */
   #selects: readonly SelectStatement[] | undefined;
-  #forgetRights: (() => void) | undefined;
+  #unwatchPermissions: (() => void) | undefined;
 
-  constructor(options: SeriesWorkOptions) {
+  constructor(options: SeriesTasksOptions) {
     this.#options = options;
     const { shard, clock, models, warn } = options;
     const isSpread = (): boolean => models.points.isSpread;
     const feed = new SeriesFeed(shard, isSpread);
     const runner = new SelectRunner(options);
-    this.users = new WorkUsers(options);
+    this.users = new SeriesTaskOwners(options);
     this.#feed = feed;
     this.#runner = runner;
     const { catalog } = models;
@@ -90,7 +94,7 @@ export class SeriesWork {
     });
     this.#copier = new ContinuousCopier({
       ...this.#optionsOf("continuous query", models.continuousQueries),
-      plan: (text) => copyPlan(text, this.#parts()),
+      plan: (text) => planCopyingQuery(text, this.#parts()),
     });
     this.#subscriptions = this.#openSubscriptions();
     options.writes.watch((lines, at) => this.#subscriptions?.written(lines, at));
@@ -100,7 +104,7 @@ export class SeriesWork {
   /** Starts all defined tasks. */
   start(): void {
     this.defined();
-    this.#forgetRights = this.#options.rights.onChange(() => this.#look());
+    this.#unwatchPermissions = this.#options.rights.onChange(() => this.#reconcile());
   }
 
   /** Must be called when definitions have changed. */
@@ -108,11 +112,11 @@ export class SeriesWork {
     this.#plans.clear();
     this.#selects = undefined;
     this.streams.defined();
-    this.#look();
+    this.#reconcile();
   }
 
   /** Makes all tasks recheck their definitions and permissions. */
-  #look(): void {
+  #reconcile(): void {
     this.users.look();
     this.#continuous.changed();
     this.#copier.changed();
@@ -121,13 +125,13 @@ export class SeriesWork {
   }
 
   /** Returns the status of all tasks, for SHOW STANDING QUERIES and the metrics. */
-  reports(): readonly StandingReport[] {
+  reports(): readonly SeriesTaskReport[] {
     const { continuousQueries, subscriptions, bindings } = this.#options.models;
     const report = (
-      kind: WorkKind,
+      kind: SeriesTaskKind,
       each: Pick<Defined<unknown>, "databaseId" | "name">,
-      state: StandingState | undefined,
-    ): StandingReport => {
+      state: SeriesTaskStatus | undefined,
+    ): SeriesTaskReport => {
       const { name: database } = this.#databaseOf(each.databaseId);
       const refusal = this.users.refusal(kind, each);
       const error = refusal === undefined ? state?.error : `stopped: ${refusal}`;
@@ -189,7 +193,7 @@ export class SeriesWork {
 
   /** Stops all tasks. Must be called before the shard is closed. */
   async close(): Promise<void> {
-    this.#forgetRights?.();
+    this.#unwatchPermissions?.();
     this.streams.close();
     this.#subscriptions?.close();
     this.#bindings.close();
@@ -223,7 +227,7 @@ export class SeriesWork {
     return getOrCreate(this.#plans, key, () => continuousPlan(text, this.#parts()));
   }
 
-  #parts(): ContinuousParts {
+  #parts(): ContinuousQueryParts {
     const { models, writes, checkRoom } = this.#options;
     return {
       catalog: models.catalog,
@@ -247,13 +251,16 @@ export class SeriesWork {
     return this.#selects;
   }
 
-  #optionsOf<T extends object>(kind: WorkKind, definitions: Definitions<T>): FeedWorkOptions<T> {
+  #optionsOf<T extends object>(
+    kind: SeriesTaskKind,
+    definitions: Definitions<T>,
+  ): FeedTaskOptions<T> {
     return {
       ...this.#options,
       feed: this.#feed,
       definitions,
       refusal: (work) => this.users.refusal(kind, work),
-      shown: (work) => this.#shown(work),
+      shown: (work) => this.#displayName(work),
     };
   }
 
@@ -296,16 +303,16 @@ export class SeriesWork {
     });
   }
 
-  #writeBound(tx: Transaction, binding: Defined<BindingContent>, text: string): void {
+  #writeBound(tx: Transaction, binding: Defined<StoredSeriesBinding>, text: string): void {
     const { writes, warn } = this.#options;
     const { name: database } = this.#databaseOf(binding.databaseId);
     const { policy } = bindingPlan(binding);
     const lines = Buffer.from(text);
     const { message } = writes.writeIn(tx, { database, policy, lines });
-    if (message !== undefined) warn(`Binding ${this.#shown(binding)}: ${message}`);
+    if (message !== undefined) warn(`Binding ${this.#displayName(binding)}: ${message}`);
   }
 
-  #shown({ databaseId, name }: Parameters<ShowDefined>[0]): string {
+  #displayName({ databaseId, name }: Parameters<FormatDefinitionName>[0]): string {
     const { databases } = this.#options.models.catalog;
     // The database may already be dropped while one of its tasks is still stopping.
     const database = databases.find(({ id }) => id === databaseId)?.name;
@@ -319,7 +326,7 @@ export class SeriesWork {
   }
 }
 
-function bindingPlan({ content }: Defined<BindingContent>): BindingPlan & { policy: string } {
+function bindingPlan({ content }: Defined<StoredSeriesBinding>): BindingPlan & { policy: string } {
   const [statement] = parseQuery(content.text);
   if (statement?.kind !== "create binding") {
     throw new QueryError("row of a binding has no such statement");

@@ -15,24 +15,24 @@ import { printStatement } from "../../../influxql/print-statement.ts";
 import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
 import { compileInterval } from "../../../influxql/select/compile/compile-interval.ts";
 import { windowOf } from "../../../influxql/select/compile/windows.ts";
-import { nameOf, writeInto } from "../results/into.ts";
-import type { StatementPlace } from "../results/statement-places.ts";
-import type { ContinuousParts } from "./continuous-parts.ts";
+import { targetMeasurementName, writeSelectInto } from "../results/into.ts";
+import type { StatementDefaults } from "../results/statement-places.ts";
+import type { ContinuousQueryParts } from "./continuous-parts.ts";
 import { spanAround } from "./continuous-schedule.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { Results, seriesKey } from "./stale-results.ts";
+import { StaleResultRemover, seriesMapKey } from "./stale-results.ts";
 import { columnsWritten, fieldsWritten, mayShareName } from "./statement-fields.ts";
-import { withinSpan } from "./statement-span.ts";
+import { restrictToTimeSpan } from "./statement-span.ts";
 
-interface DoubtedSeries extends NamedGroup {
+interface CandidateSeries extends NamedGroup {
   readonly times: Set<bigint>;
 }
 
 /** Collects the target points that may have to be deleted. */
-export class DoubtedCopies {
+export class StaleCopyCandidates {
   readonly #target: Target;
-  /** The candidates by seriesKey(), under the target's measurement names. */
-  readonly #series = new Map<string, DoubtedSeries>();
+  /** The candidates by seriesMapKey(), under the target's measurement names. */
+  readonly #series = new Map<string, CandidateSeries>();
 
   constructor(target: Target) {
     this.#target = target;
@@ -40,8 +40,8 @@ export class DoubtedCopies {
 
   /** Adds the target points that correspond to these source points. */
   add(source: NamedGroup, times: Iterable<bigint>): void {
-    const name = nameOf(source, this.#target);
-    const key = seriesKey(name, source.tags);
+    const name = targetMeasurementName(source, this.#target);
+    const key = seriesMapKey(name, source.tags);
     const series = this.#series.get(key) ?? { name, tags: source.tags, times: new Set() };
     for (const time of times) series.times.add(time);
     this.#series.set(key, series);
@@ -62,15 +62,18 @@ export class DoubtedCopies {
    */
   async settle(
     select: SelectStatement,
-    { place, parts }: { readonly place: StatementPlace; readonly parts: ContinuousParts },
+    { place, parts }: { readonly place: StatementDefaults; readonly parts: ContinuousQueryParts },
   ): Promise<string | undefined> {
     await this.#keepStored(parts);
     if (this.#series.size === 0) return undefined;
     const owners = [...this.#series.values()];
     const span = spanAround(owners.flatMap(({ times }) => [...times]));
-    const results = new Results(this.#target, new Set(columnsWritten(select, { place, parts })));
+    const results = new StaleResultRemover(
+      this.#target,
+      new Set(columnsWritten(select, { place, parts })),
+    );
     const rows = this.#rowsOf(select, span, { place, parts });
-    const { message } = await writeInto(results.noted(rows), select, parts.write);
+    const { message } = await writeSelectInto(results.noted(rows), select, parts.write);
     for (const other of parts.queries().filter((each) => sharesColumns(each, select))) {
       const theirs = this.#rowsOf(other, windowsAround(other, span, parts), { place, parts });
       for await (const chunk of theirs) results.keep(chunk, other.into);
@@ -79,8 +82,8 @@ export class DoubtedCopies {
     return message;
   }
 
-  async #keepStored({ find }: ContinuousParts): Promise<void> {
-    const byName = new Map<string, DoubtedSeries[]>();
+  async #keepStored({ find }: ContinuousQueryParts): Promise<void> {
+    const byName = new Map<string, CandidateSeries[]>();
     for (const series of this.#series.values()) {
       if (series.times.size === 0) continue;
       if (!byName.has(series.name)) byName.set(series.name, []);
@@ -89,7 +92,7 @@ export class DoubtedCopies {
     this.#series.clear();
     for (const [name, series] of byName) {
       for (const { tags, times } of await find({ target: this.#target, name, series })) {
-        this.#series.set(seriesKey(name, tags), { name, tags, times: new Set(times) });
+        this.#series.set(seriesMapKey(name, tags), { name, tags, times: new Set(times) });
       }
     }
   }
@@ -98,11 +101,13 @@ export class DoubtedCopies {
   async *#rowsOf(
     select: SelectStatement,
     span: TimeSpan,
-    { place, parts }: { readonly place: StatementPlace; readonly parts: ContinuousParts },
+    { place, parts }: { readonly place: StatementDefaults; readonly parts: ContinuousQueryParts },
   ): AsyncGenerator<SeriesChunk> {
     const { into = this.#target } = select;
     const wants = (group: NamedGroup): boolean => this.#timesOf(group, into) !== undefined;
-    for await (const chunk of parts.runner.stored(withinSpan(select, span), place, { wants })) {
+    for await (const chunk of parts.runner.stored(restrictToTimeSpan(select, span), place, {
+      wants,
+    })) {
       const times = this.#timesOf(chunk, into);
       yield { ...chunk, rows: chunk.rows.filter(([time]) => times?.has(time as bigint)) };
     }
@@ -110,7 +115,8 @@ export class DoubtedCopies {
 
   #timesOf(source: NamedGroup, target: Target): Set<bigint> | undefined {
     if (this.#series.size === 0) return undefined;
-    return this.#series.get(seriesKey(nameOf(source, target), source.tags))?.times;
+    return this.#series.get(seriesMapKey(targetMeasurementName(source, target), source.tags))
+      ?.times;
   }
 }
 
@@ -126,7 +132,11 @@ function sharesColumns(other: SelectStatement, select: SelectStatement): boolean
   return isOther && mayShareName(fieldsWritten(other), fieldsWritten(select));
 }
 
-function windowsAround(select: SelectStatement, span: TimeSpan, parts: ContinuousParts): TimeSpan {
+function windowsAround(
+  select: SelectStatement,
+  span: TimeSpan,
+  parts: ContinuousQueryParts,
+): TimeSpan {
   const interval = compileInterval(select, parts.now());
   if (interval === undefined) return span;
   return { from: windowOf(interval, span.from).start, to: windowOf(interval, span.to - 1n).end };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { SeriesChunk } from "../../../influxql/result.ts";
-import { Results } from "./stale-results.ts";
+import { StaleResultRemover } from "./stale-results.ts";
 
 function chunkOf(host: string, columns: string[], rows: SeriesChunk["rows"]): SeriesChunk {
   const types = columns.map((name) => (name === "time" ? "time" : "float"));
@@ -12,9 +12,9 @@ async function* each(...chunks: SeriesChunk[]): AsyncGenerator<SeriesChunk> {
   yield* chunks;
 }
 
-test("Results.removeOthers() deletes results that were not rewritten, but not other columns", async () => {
+test("StaleResultRemover.removeOthers() deletes results that were not rewritten, but not other columns", async () => {
   const target = { database: "db", policy: "rp", name: "t", isSameName: false };
-  const results = new Results(target, new Set());
+  const results = new StaleResultRemover(target, new Set());
   for await (const _ of results.noted(
     each(
       chunkOf(

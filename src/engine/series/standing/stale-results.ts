@@ -12,30 +12,30 @@ import type { Target } from "../../../influxql/ast.ts";
 import { binColumn } from "../../../influxql/functions/histogram.ts";
 import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
 import { measurementNamed, selectAll } from "../../../influxql/select-all.ts";
-import { linesOf, nameOf, tagsOfRow } from "../results/into.ts";
-import type { StatementPlace } from "../results/statement-places.ts";
-import type { ContinuousParts, SeriesTimes } from "./continuous-parts.ts";
+import { linesForTarget, targetMeasurementName, tagsOfRow } from "../results/into.ts";
+import type { StatementDefaults } from "../results/statement-places.ts";
+import type { ContinuousQueryParts, TaggedTimestamps } from "./continuous-parts.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
-import { withinSpan } from "./statement-span.ts";
+import { restrictToTimeSpan } from "./statement-span.ts";
 
 const noTags: ReadonlySet<string> = new Set();
 
 /** A series of the target that may have results. */
-export interface Owner extends NamedGroup {
+export interface TargetSeries extends NamedGroup {
   /** The timestamps to check. If omitted, all are checked. */
   readonly times?: ReadonlySet<bigint>;
 }
 
-interface Removing {
-  readonly place: StatementPlace;
+interface RemovalContext {
+  readonly place: StatementDefaults;
   /** Returns true if the query can write a point with this timestamp. */
   readonly isOwnTime: (time: bigint) => boolean;
-  readonly parts: Pick<ContinuousParts, "write" | "remove"> & {
-    readonly runner: Pick<ContinuousParts["runner"], "stored">;
+  readonly parts: Pick<ContinuousQueryParts, "write" | "remove"> & {
+    readonly runner: Pick<ContinuousQueryParts["runner"], "stored">;
   };
 }
 
-export class Results {
+export class StaleResultRemover {
   readonly #target: Target;
   /** Every value that was written, as "series time column". */
   readonly #values = new Set<string>();
@@ -66,12 +66,12 @@ export class Results {
 
   /** Protects the values that these rows write to the target from deletion. */
   keep(chunk: SeriesChunk, target = this.#target): void {
-    const name = nameOf(chunk, target);
+    const name = targetMeasurementName(chunk, target);
     const tagColumns = this.#tagColumns;
-    const ofAll = tagColumns.size === 0 ? seriesKey(name, chunk.tags) : undefined;
+    const ofAll = tagColumns.size === 0 ? seriesMapKey(name, chunk.tags) : undefined;
     for (const row of chunk.rows) {
       const [time, ...values] = row;
-      const series = ofAll ?? seriesKey(name, tagsOfRow(chunk, row, tagColumns));
+      const series = ofAll ?? seriesMapKey(name, tagsOfRow(chunk, row, tagColumns));
       for (const [at, value] of values.entries()) {
         if (value !== null) this.#values.add(`${series} ${time} ${chunk.columns[at + 1]}`);
       }
@@ -79,24 +79,27 @@ export class Results {
   }
 
   async removeOthers(
-    owners: readonly Owner[],
+    owners: readonly TargetSeries[],
     span: TimeSpan,
-    { place, isOwnTime, parts }: Removing,
+    { place, isOwnTime, parts }: RemovalContext,
   ): Promise<void> {
     const { database, policy } = this.#target;
-    const known = new Map(owners.map((owner) => [seriesKey(owner.name, owner.tags), owner]));
-    const ownerOf = ({ name, tags }: NamedGroup): Owner | undefined => {
+    const known = new Map(owners.map((owner) => [seriesMapKey(owner.name, owner.tags), owner]));
+    const ownerOf = ({ name, tags }: NamedGroup): TargetSeries | undefined => {
       const group = tags.filter(([key]) => key !== binColumn || !this.#tagColumns.has(key));
-      return known.get(seriesKey(name, group));
+      return known.get(seriesMapKey(name, group));
     };
     const wants = (group: NamedGroup): boolean => ownerOf(group) !== undefined;
     for (const name of new Set(owners.map((owner) => owner.name))) {
-      const stale = new Map<string, SeriesTimes & { readonly times: Set<bigint> }>();
+      const stale = new Map<string, TaggedTimestamps & { readonly times: Set<bigint> }>();
       const kept: string[] = [];
       const target = { database, policy, name, isSameName: false };
-      const stored = withinSpan(selectAll([measurementNamed(name, database, policy)]), span);
+      const stored = restrictToTimeSpan(
+        selectAll([measurementNamed(name, database, policy)]),
+        span,
+      );
       for await (const chunk of parts.runner.stored(stored, place, { wants })) {
-        const key = seriesKey(name, chunk.tags);
+        const key = seriesMapKey(name, chunk.tags);
         const times = ownerOf(chunk)?.times;
         for (const row of chunk.rows) {
           const time = row[0] as bigint;
@@ -109,7 +112,7 @@ export class Results {
           if (rest.every((value, at) => value === row[at])) continue;
           if (!stale.has(key)) stale.set(key, { tags: chunk.tags, times: new Set() });
           stale.get(key)?.times.add(time);
-          kept.push(...linesOf({ ...chunk, rows: [rest] }, target, noTags));
+          kept.push(...linesForTarget({ ...chunk, rows: [rest] }, target, noTags));
         }
       }
       if (stale.size === 0) continue;
@@ -122,7 +125,7 @@ export class Results {
   }
 }
 
-export function seriesKey(name: string, tags: SeriesChunk["tags"]): string {
+export function seriesMapKey(name: string, tags: SeriesChunk["tags"]): string {
   const present = tags.filter(([, value]) => value !== "");
   return JSON.stringify([name, ...present.toSorted(([a], [b]) => (a < b ? -1 : 1))]);
 }

@@ -3,12 +3,12 @@ import type { Expression, SelectStatement, Source } from "../../../influxql/ast.
 import { columnNames } from "../../../influxql/select/compile/column-names.ts";
 import { anyExpression, partsOf } from "../../../influxql/walk.ts";
 import { measurementsIn } from "../results/statement-places.ts";
-import type { StatementPlace } from "../results/statement-places.ts";
-import type { ContinuousParts } from "./continuous-parts.ts";
+import type { StatementDefaults } from "../results/statement-places.ts";
+import type { ContinuousQueryParts } from "./continuous-parts.ts";
 
-interface Stored {
-  readonly place: StatementPlace;
-  readonly parts: Pick<ContinuousParts, "catalog" | "runner">;
+interface SchemaContext {
+  readonly place: StatementDefaults;
+  readonly parts: Pick<ContinuousQueryParts, "catalog" | "runner">;
 }
 
 /** A set of field names, or undefined if any name is possible. */
@@ -34,15 +34,15 @@ export function fieldsWritten({ fields }: SelectStatement): FieldNames {
 /** Like fieldsWritten(), but expands wildcards and patterns against the current schema. */
 export function columnsWritten(
   select: SelectStatement,
-  { place, parts }: Stored,
+  { place, parts }: SchemaContext,
 ): Iterable<string> {
   return fieldsWritten(select) ?? parts.runner.plan(select, place).columns.slice(1);
 }
 
 /** Returns a function that checks whether any source has a field with a given name. */
-export function fieldTester(
+export function sourceFieldPredicate(
   { sources }: SelectStatement,
-  { place, parts: { catalog } }: Stored,
+  { place, parts: { catalog } }: SchemaContext,
 ): (field: string) => boolean {
   return (field) => {
     return measurementsIn(sources).some(({ database, name, regex }) => {

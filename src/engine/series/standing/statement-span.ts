@@ -3,7 +3,7 @@ import type { BinaryOperator, Expression, SelectStatement } from "../../../influ
 import type { TimeSpan } from "./continuous-schedule.ts";
 
 /** Returns the statement with `time >= from AND time < to` added to its condition. */
-export function withinSpan(
+export function restrictToTimeSpan(
   statement: SelectStatement,
   { from, to }: Partial<TimeSpan> & Pick<TimeSpan, "to">,
 ): SelectStatement {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { streamStatement } from "./stream-statement.ts";
+import { parseStreamStatement } from "./stream-statement.ts";
 
 const refused: readonly (readonly [string, RegExp])[] = [
   ["", /one SELECT/],
@@ -15,14 +15,17 @@ const refused: readonly (readonly [string, RegExp])[] = [
   ["SELECT", /found EOF/],
 ];
 
-test("streamStatement refuses what a stream cannot do", () => {
+test("parseStreamStatement refuses what a stream cannot do", () => {
   for (const [text, message] of refused) {
-    assert.throws(() => streamStatement(text, 0n), { message }, text);
+    assert.throws(() => parseStreamStatement(text, 0n), { message }, text);
   }
 });
 
-test("streamStatement returns the window of a timestamp", () => {
-  assert.equal(streamStatement("SELECT abs(v) FROM m WHERE v > 1", 0n).windowOf, undefined);
-  const { windowOf } = streamStatement("SELECT count(distinct(v)) FROM m GROUP BY time(10ns)", 0n);
+test("parseStreamStatement returns the window of a timestamp", () => {
+  assert.equal(parseStreamStatement("SELECT abs(v) FROM m WHERE v > 1", 0n).windowOf, undefined);
+  const { windowOf } = parseStreamStatement(
+    "SELECT count(distinct(v)) FROM m GROUP BY time(10ns)",
+    0n,
+  );
   assert.deepEqual(windowOf?.(25n), { start: 20n, end: 30n });
 });

@@ -30,7 +30,7 @@ export interface StreamStatement {
 /**
  * Parses and validates a stream's query, or throws INVALID_ARGUMENT. `now` is in Unix nanoseconds.
  */
-export function streamStatement(
+export function parseStreamStatement(
   text: string,
   now: bigint,
   parameters: QueryParameters = {},
@@ -45,7 +45,7 @@ export function streamStatement(
   const compiled = compileSelect(statement, now);
   const { interval } = compiled;
   if (interval === undefined) {
-    const needs = whatNeedsWindows(compiled);
+    const needs = clauseRequiringGroupByTime(compiled);
     if (needs !== undefined) throw new QueryError(`${needs} GROUP BY time(...) in a stream`);
     const isPlain = statement.sources.every(({ kind }) => kind === "measurement");
     const early = isPlain ? { condition: compiled.condition } : undefined;
@@ -63,7 +63,7 @@ export function streamStatement(
  * Checks whether a statement can be evaluated point by point. Returns undefined if it can, and
  * otherwise the start of an error message, such as "JOIN needs".
  */
-export function whatNeedsWindows(compiled: CompiledSelect): string | undefined {
+export function clauseRequiringGroupByTime(compiled: CompiledSelect): string | undefined {
   const { sources, limit, offset, slimit, soffset, orderBy } = compiled.statement;
   if (!isRawThroughout(compiled)) return "functions need";
   if (sources.some(({ kind }) => kind === "join")) return "JOIN needs";

@@ -10,10 +10,10 @@ import type { Defined } from "../../../models/series/catalog/definitions.ts";
 import { policyNotFound } from "../../../models/series/catalog/series-error.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { SelectRunner } from "./select-runner.ts";
-import type { SubscriptionContent } from "../state/definition-contents.ts";
+import type { StoredSubscription } from "../state/definition-contents.ts";
 import type { SubscriptionFilter } from "./subscription-sender.ts";
 
-export interface FilterParts {
+export interface SubscriptionFilterParts {
   readonly catalog: Catalog;
   readonly database: SeriesDatabase;
   readonly runner: Pick<SelectRunner, "batches">;
@@ -21,8 +21,8 @@ export interface FilterParts {
 
 /** Throws NOT_FOUND if the subscription's policy was dropped. */
 export function subscriptionFilter(
-  { content }: Defined<SubscriptionContent>,
-  { catalog, database, runner }: FilterParts,
+  { content }: Defined<StoredSubscription>,
+  { catalog, database, runner }: SubscriptionFilterParts,
 ): SubscriptionFilter {
   const policy = catalog.policy(database, content.policy);
   if (policy === undefined) throw policyNotFound(content.policy);

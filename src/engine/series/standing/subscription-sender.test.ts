@@ -8,7 +8,7 @@ import { definitionKind, Definitions } from "../../../models/series/catalog/defi
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SeriesFeed } from "../results/series-feed.ts";
-import type { SubscriptionContent } from "../state/definition-contents.ts";
+import type { StoredSubscription } from "../state/definition-contents.ts";
 import { SubscriptionSender } from "./subscription-sender.ts";
 
 class Fixture {
@@ -18,7 +18,7 @@ class Fixture {
   /** The destinations that currently reject points. */
   readonly down = new Set<string>();
   readonly sender: SubscriptionSender;
-  readonly #definitions: Definitions<SubscriptionContent>;
+  readonly #definitions: Definitions<StoredSubscription>;
   readonly #storage: SeriesStorage;
 
   constructor(parts: TestShard) {

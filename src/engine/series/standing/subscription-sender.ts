@@ -18,17 +18,22 @@ import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { backoffMs } from "../../../ports/backoff.ts";
 import type { Random } from "../../../ports/random.ts";
 import { BindingRunner } from "../../events/binding-runner.ts";
-import type { StandingState } from "../results/standing-report.ts";
-import { linesOf } from "../results/line-format.ts";
-import type { SubscriptionContent } from "../state/definition-contents.ts";
-import type { FeedWorkOptions } from "./feed-consumer.ts";
+import type { SeriesTaskStatus } from "../results/standing-report.ts";
+import { chunkToLineProtocol } from "../results/line-format.ts";
+import type { StoredSubscription } from "../state/definition-contents.ts";
+import type { FeedTaskOptions } from "./feed-consumer.ts";
 import { FeedConsumer } from "./feed-consumer.ts";
-import { EchoWatch, LOOP_OVER_MS, LoopProbes, PROBE_MS } from "./loop-probes.ts";
-import type { ProbePlace } from "./loop-probes.ts";
+import {
+  EchoDetector,
+  LOOP_CLEARED_AFTER_MS,
+  LoopProbes,
+  LOOP_PROBE_INTERVAL_MS,
+} from "./loop-probes.ts";
+import type { ProbeLocation } from "./loop-probes.ts";
 
 const BACKOFF = { firstMs: 100, maxMs: 30_000 };
 /** The maximum number of foreign loop probes that a sender forwards concurrently. */
-const PASSED_ON_MAX = 16;
+const FORWARDED_PROBES_MAX = 16;
 const LOOP = "stopped, because the points loop back to this server";
 
 /** Returns the rows of a write that a subscription sends. */
@@ -43,15 +48,15 @@ export type SendPoints = (
   points: { readonly database: string; readonly policy: string; readonly lines: string },
 ) => Promise<void>;
 
-export interface SubscriptionOptions extends FeedWorkOptions<SubscriptionContent> {
+export interface SubscriptionOptions extends FeedTaskOptions<StoredSubscription> {
   readonly random: Random;
   /** Creates the filter that selects a subscription's points and groups them by all tags. */
-  readonly filter: (subscription: Defined<SubscriptionContent>) => SubscriptionFilter;
+  readonly filter: (subscription: Defined<StoredSubscription>) => SubscriptionFilter;
   /** Sends lines of a subscription. Rejects if the destination does not accept them. */
   readonly send: (
     destination: string,
     lines: string,
-    subscription: Defined<SubscriptionContent>,
+    subscription: Defined<StoredSubscription>,
   ) => Promise<void>;
 }
 
@@ -69,7 +74,7 @@ export class SubscriptionSender {
   /**
    * Checks a line protocol body for loop probes and forwards them. Must be called for every write.
    */
-  written(lines: Uint8Array, at: ProbePlace): void {
+  written(lines: Uint8Array, at: ProbeLocation): void {
     if (this.#senders.running.size === 0) return;
     for (const probe of this.#probes.arrived(lines, at)) {
       for (const sender of this.#senders.running.values()) sender.passOn(probe, at);
@@ -94,7 +99,7 @@ export class SubscriptionSender {
   }
 
   /** Returns the largest lag and the first error among a subscription's destinations. */
-  stateOf({ databaseId, name }: Pick<Defined<unknown>, "databaseId" | "name">): StandingState {
+  stateOf({ databaseId, name }: Pick<Defined<unknown>, "databaseId" | "name">): SeriesTaskStatus {
     const states = [...this.#senders.running.values()]
       .filter(({ definition }) => definition.databaseId === databaseId && definition.name === name)
       .map(({ state }) => state);
@@ -120,7 +125,7 @@ interface ProbeTimes {
   back: number;
 }
 
-class DestinationSender extends FeedConsumer<SubscriptionContent> {
+class DestinationSender extends FeedConsumer<StoredSubscription> {
   readonly #options: SenderOptions;
   readonly #destinations: readonly string[];
   /** A counter that selects the next destination to try. */
@@ -131,7 +136,7 @@ class DestinationSender extends FeedConsumer<SubscriptionContent> {
 
   constructor(
     options: SenderOptions,
-    subscription: Defined<SubscriptionContent>,
+    subscription: Defined<StoredSubscription>,
     destinations: readonly string[],
   ) {
     const saved = subscription.content.positions?.[destinations.join(" ")];
@@ -146,10 +151,10 @@ class DestinationSender extends FeedConsumer<SubscriptionContent> {
    * Forwards a probe if this subscription sends all points of the policy that the probe was written
    * to.
    */
-  passOn(probe: string, { databaseId, policy }: ProbePlace): void {
+  passOn(probe: string, { databaseId, policy }: ProbeLocation): void {
     const { content } = this.definition;
     if (databaseId !== this.definition.databaseId || policy !== content.policy) return;
-    if (content.condition !== undefined || this.#passingOn >= PASSED_ON_MAX) return;
+    if (content.condition !== undefined || this.#passingOn >= FORWARDED_PROBES_MAX) return;
     this.#passingOn++;
     void this.#sendProbe(this.#destination, probe).then(() => this.#passingOn--);
   }
@@ -159,22 +164,22 @@ class DestinationSender extends FeedConsumer<SubscriptionContent> {
   }
 
   /** The destinations for use in messages, with passwords masked. */
-  get #shown(): string {
+  get #displayName(): string {
     return this.#destinations.map(maskedUrl).join(" ");
   }
 
   async #run(): Promise<void> {
     const { filter, shown, warn, shard, clock } = this.#options;
-    const echoes = new EchoWatch(clock);
+    const echoes = new EchoDetector(clock);
     const title = `Subscription ${shown(this.definition)}`;
     try {
       const select = filter(this.definition);
       for await (const fed of this.reader) {
         if (fed.kind === "gap") {
-          warn(`${title} missed points: ${this.#shown} was unreachable for too long`);
+          warn(`${title} missed points: ${this.#displayName} was unreachable for too long`);
         } else {
           let lines = "";
-          for await (const chunk of select(fed.batches)) lines += linesOf(chunk);
+          for await (const chunk of select(fed.batches)) lines += chunkToLineProtocol(chunk);
           const records = { index: fed.index, newest: shard.durableIndex };
           if (lines !== "") await this.#deliver(lines, echoes.hasEcho(lines, records));
         }
@@ -212,14 +217,14 @@ class DestinationSender extends FeedConsumer<SubscriptionContent> {
 
   #isLoop(destination: string): boolean {
     const back = this.#probed.get(destination)?.back ?? -Infinity;
-    return this.#options.clock.monotonic() - back < LOOP_OVER_MS;
+    return this.#options.clock.monotonic() - back < LOOP_CLEARED_AFTER_MS;
   }
 
   async #probe(destination: string): Promise<void> {
     const { clock, probes } = this.#options;
     const times = this.#probed.get(destination) ?? { sent: -Infinity, back: -Infinity };
     this.#probed.set(destination, times);
-    if (clock.monotonic() - times.sent < PROBE_MS) return;
+    if (clock.monotonic() - times.sent < LOOP_PROBE_INTERVAL_MS) return;
     times.sent = clock.monotonic();
     const { databaseId, content } = this.definition;
     const place = { databaseId, policy: content.policy };

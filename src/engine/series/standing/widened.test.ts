@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
-import { widened } from "./widened.ts";
+import { withoutFieldConditions } from "./widened.ts";
 
 function wide(select: string): string | undefined {
   const [statement] = parseQuery(`${select} GROUP BY time(1m), host`);
   assert.ok(statement?.kind === "select");
-  const all = widened(statement, (name) => name === "v" || name === "w");
+  const all = withoutFieldConditions(statement, (name) => name === "v" || name === "w");
   return all.canLose ? printStatement(all.groups).replace("SELECT count(*) FROM ", "") : undefined;
 }
 
-test("widened() leaves out conditions on values, and keeps those on tags", () => {
+test("withoutFieldConditions() leaves out conditions on values, and keeps those on tags", () => {
   const cases = {
     "SELECT sum(v) FROM cpu WHERE host = 'a'": undefined,
     "SELECT sum(v) FROM cpu WHERE v > 5": "cpu GROUP BY host",

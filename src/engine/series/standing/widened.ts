@@ -12,7 +12,7 @@ import { tagColumnsOf } from "../results/into.ts";
 
 type IsField = (name: string) => boolean;
 
-export interface Widened {
+export interface UnfilteredStatements {
   /** A statement that returns one row for each group that has points. */
   readonly groups: SelectStatement;
   /** A statement that returns one row for each point. */
@@ -26,8 +26,11 @@ export interface Widened {
 
 const wildcard: Expression = { kind: "wildcard", type: undefined };
 
-export function widened(select: SelectStatement, isField: IsField): Widened {
-  const all = without(select, isField);
+export function withoutFieldConditions(
+  select: SelectStatement,
+  isField: IsField,
+): UnfilteredStatements {
+  const all = stripFieldConditions(select, isField);
   const count: Expression = { kind: "call", name: "count", args: [wildcard] };
   const tags = [...tagColumnsOf(select)].flatMap((name): Expression[] => {
     return name === binColumn ? [] : [{ kind: "reference", name, cast: undefined }];
@@ -57,12 +60,12 @@ function dropsValues(part: Expression): boolean {
   return part.name.startsWith("non_negative_") || factsOf(part).returnsRows === true;
 }
 
-interface Without {
+interface StrippedStatement {
   readonly statement: SelectStatement;
   readonly isSame: boolean;
 }
 
-function without(select: SelectStatement, isField: IsField): Without {
+function stripFieldConditions(select: SelectStatement, isField: IsField): StrippedStatement {
   const inner = select.sources.flatMap((source) => {
     return source.kind === "subquery" ? columnNames(source.statement.fields) : [];
   });
@@ -73,7 +76,7 @@ function without(select: SelectStatement, isField: IsField): Without {
   let isSame = rest === condition && select.having === undefined && !drops;
   const sources = select.sources.map((source): Source => {
     if (source.kind !== "subquery") return source;
-    const part = without(source.statement, isField);
+    const part = stripFieldConditions(source.statement, isField);
     isSame &&= part.isSame;
     // Functions such as difference() may return no row for a span that has points, so select the
     // points instead.

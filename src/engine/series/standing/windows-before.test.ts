@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { windowsBefore } from "./windows-before.ts";
+import { lookbackWindowCount } from "./windows-before.ts";
 
-test("windowsBefore() counts the windows that functions compare", () => {
+test("lookbackWindowCount() counts the windows that functions compare", () => {
   const cases = {
     "mean(v)": 0n,
     "abs(mean(v))": 0n,
@@ -16,7 +16,7 @@ test("windowsBefore() counts the windows that functions compare", () => {
        SELECT max(x) FROM (SELECT ${fields} AS x FROM cpu GROUP BY time(1m)) GROUP BY time(1h)`,
     );
     assert.ok(plain?.kind === "select" && nested?.kind === "select");
-    assert.equal(windowsBefore(plain), count, fields);
-    assert.equal(windowsBefore(nested), count, fields);
+    assert.equal(lookbackWindowCount(plain), count, fields);
+    assert.equal(lookbackWindowCount(nested), count, fields);
   }
 });

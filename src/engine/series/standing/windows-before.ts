@@ -8,7 +8,7 @@ import { isMathFunction } from "../../../influxql/functions/math.ts";
 import { partsOf } from "../../../influxql/walk.ts";
 
 /** Returns the number of preceding windows that a window's result depends on. */
-export function windowsBefore({ fields, sources }: SelectStatement): bigint {
+export function lookbackWindowCount({ fields, sources }: SelectStatement): bigint {
   const ofFields = fields.map(({ expression }) => before(expression));
   return most([...ofFields, ...sources.map(beforeInSource)]);
 }
@@ -20,7 +20,7 @@ function beforeInSource(source: Source): bigint {
     case "subquery":
       // The subquery's count is sufficient, because its windows are no longer than the outer
       // query's.
-      return windowsBefore(source.statement);
+      return lookbackWindowCount(source.statement);
     default:
       return most(source.sources.map(beforeInSource));
   }
@@ -28,10 +28,10 @@ function beforeInSource(source: Source): bigint {
 
 function before(expression: Expression): bigint {
   const inside = most(partsOf(expression).map(before));
-  return expression.kind === "call" ? inside + ofCall(expression) : inside;
+  return expression.kind === "call" ? inside + lookbackOfCall(expression) : inside;
 }
 
-function ofCall(call: Call): bigint {
+function lookbackOfCall(call: Call): bigint {
   const [first, size] = call.args;
   if (first?.kind !== "call" || isMathFunction(call.name)) return 0n;
   if (factsOf(call).readsWindowBefore !== true) return 0n;

@@ -4,7 +4,7 @@
 export type StoredSpan = readonly [from: string, to: string];
 
 /** The stored row of a continuous query. continuous-runner.ts describes its progress fields. */
-export interface ContinuousContent {
+export interface StoredContinuousQuery {
   /** The complete CREATE CONTINUOUS QUERY statement. */
   readonly text: string;
   /**
@@ -24,7 +24,7 @@ export interface ContinuousContent {
   readonly user?: string | undefined;
 }
 
-export interface SubscriptionContent {
+export interface StoredSubscription {
   readonly policy: string;
   readonly mode: "ALL" | "ANY";
   readonly destinations: readonly string[];
@@ -37,14 +37,14 @@ export interface SubscriptionContent {
 }
 
 /** The stored row of a binding. `text` is its CREATE statement in canonical form. */
-export interface BindingContent {
+export interface StoredSeriesBinding {
   readonly text: string;
   /** The owner's name as a binary string. Without an owner, the binding runs as the server. */
   readonly user?: string | undefined;
 }
 
 /** The stored row of an API key, which does not contain the secret. */
-export interface ApiKeyContent {
+export interface StoredApiKey {
   readonly access: "READ" | "WRITE";
   /**
    * A regular expression for the measurements that the key may access. If omitted, it may access

@@ -5,7 +5,7 @@ import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import { GroupCache } from "../../../models/series/catalog/shard-groups.ts";
 import { LOOKUP_BYTES_MAX } from "./lookup-cache.ts";
-import { storedData } from "./open-to-select.ts";
+import { openLocalSelectData } from "./open-to-select.ts";
 import { TagCache } from "./stored-select-data.ts";
 
 test("LookupCache gives the results of uncached queries after every change", async (t) => {
@@ -41,7 +41,7 @@ test("LookupCache gives the results of uncached queries after every change", asy
 test("LookupCache keeps snapshots from before and after a new series apart", async () => {
   const { shard, models, a } = await openSeriesFixture();
   const { index } = models;
-  const open = () => storedData({ shard, models, tags: new TagCache(index) });
+  const open = () => openLocalSelectData({ shard, models, tags: new TagCache(index) });
   const before = open();
   shard.run((tx) => {
     const series = index.look(tx, a.measurementId, [["dc", "x"]]);

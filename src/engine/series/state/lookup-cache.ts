@@ -15,7 +15,7 @@ export const LOOKUP_BYTES_MAX = 4 * 1024 * 1024;
 /** Estimated overhead of an entry. */
 const ENTRY_BYTES = 256;
 
-export interface Lookups {
+export interface CachedSeriesLookups {
   readonly index: Pick<SeriesIndex, "tagKeys" | "seriesWithTag">;
   readonly groups: GroupCache;
 }
@@ -37,7 +37,7 @@ export class LookupCache {
   }
 
   /** Returns the lookups that are valid for a snapshot taken now. */
-  current(): Lookups {
+  current(): CachedSeriesLookups {
     const { durableIndex, lastIndex } = this.#shard;
     if (this.#version !== this.#index.version) {
       this.#version = this.#index.version;

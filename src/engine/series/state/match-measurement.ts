@@ -6,15 +6,15 @@
 import type { Binary, Expression } from "../../../influxql/ast.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
-import { matchInSteps, testerOf } from "./match-series.ts";
-import type { SeriesState } from "./series-state.ts";
+import { matchSeriesInSteps, tagValueMatcher } from "./match-series.ts";
+import type { SeriesStatementContext } from "./series-state.ts";
 import type { Steps } from "./steps.ts";
-import { STEP_ITEMS } from "./steps.ts";
+import { ITEMS_PER_STEP } from "./steps.ts";
 
 export function* matchMeasurement(
   condition: Expression | undefined,
   measurement: Measurement,
-  state: SeriesState,
+  state: SeriesStatementContext,
 ): Steps<boolean> {
   if (condition === undefined) return true;
   if (condition.kind === "parens") {
@@ -22,7 +22,7 @@ export function* matchMeasurement(
   }
   if (condition.kind !== "binary") {
     const place = { index: state.models.index, view: state.view, measurement, needsTag: true };
-    return (yield* matchInSteps(condition, place)).length > 0;
+    return (yield* matchSeriesInSteps(condition, place)).length > 0;
   }
   const { operator, left, right } = condition;
   if (operator !== "AND" && operator !== "OR") return yield* compare(condition, measurement, state);
@@ -34,20 +34,20 @@ export function* matchMeasurement(
 function* compare(
   { operator, left, right }: Binary,
   measurement: Measurement,
-  { models, view }: SeriesState,
+  { models, view }: SeriesStatementContext,
 ): Steps<boolean> {
   if (left.kind !== "reference") throw refusal(`left side of '${operator}' must be a tag key`);
   if (!["=", "!=", "=~", "!~"].includes(operator)) throw refusal("invalid tag comparison operator");
   if (right.kind !== "string" && right.kind !== "regex") {
     throw refusal(`right side of '${operator}' must be a tag value string`);
   }
-  const { matches } = testerOf(right);
+  const { matches } = tagValueMatcher(right);
   const isNegated = operator === "!=" || operator === "!~";
   if (left.name === "_name") return matches(measurement.name) !== isNegated;
   let seen = 0;
   for (const { value } of models.index.tagValues(view, measurement.id, left.name)) {
     if (matches(value)) return !isNegated;
-    if (++seen % STEP_ITEMS === 0) yield;
+    if (++seen % ITEMS_PER_STEP === 0) yield;
   }
   return isNegated && seen > 0;
 }

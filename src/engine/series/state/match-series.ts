@@ -18,9 +18,9 @@ import {
 import type { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Steps } from "./steps.ts";
-import { finish, STEP_ITEMS } from "./steps.ts";
+import { runStepsToEnd, ITEMS_PER_STEP } from "./steps.ts";
 
-export interface SeriesPlaceToMatch {
+export interface SeriesMatchContext {
   readonly index: SeriesIndex;
   readonly view: ReadView;
   readonly measurement: Measurement;
@@ -33,28 +33,29 @@ export interface SeriesPlaceToMatch {
  */
 export function matchSeries(
   condition: Expression | undefined,
-  place: SeriesPlaceToMatch,
+  place: SeriesMatchContext,
 ): SeriesIds {
-  return finish(matchInSteps(condition, place));
+  return runStepsToEnd(matchSeriesInSteps(condition, place));
 }
 
 /** Like matchSeries(), but can pause. */
-export function* matchInSteps(
+export function* matchSeriesInSteps(
   condition: Expression | undefined,
-  place: SeriesPlaceToMatch,
+  place: SeriesMatchContext,
 ): Steps<SeriesIds> {
   if (condition === undefined) return all(place);
   switch (condition.kind) {
     case "parens":
-      return yield* matchInSteps(condition.inner, place);
+      return yield* matchSeriesInSteps(condition.inner, place);
     case "not":
-      return subtractIds(all(place), yield* matchInSteps(condition.inner, place));
+      return subtractIds(all(place), yield* matchSeriesInSteps(condition.inner, place));
     case "boolean":
       return condition.value ? all(place) : noSeries;
     case "in": {
       const { operand, items, isNegated } = condition;
       const sets: SeriesIds[] = [];
-      for (const right of items) sets.push(yield* matchInSteps(comparison(operand, right), place));
+      for (const right of items)
+        sets.push(yield* matchSeriesInSteps(comparison(operand, right), place));
       const found = uniteIds(sets);
       return isNegated ? subtractIds(all(place), found) : found;
     }
@@ -69,18 +70,18 @@ function comparison(left: Expression, right: Expression): Expression {
   return { kind: "binary", operator: "=", left, right };
 }
 
-function all({ index, view, measurement }: SeriesPlaceToMatch): SeriesIds {
+function all({ index, view, measurement }: SeriesMatchContext): SeriesIds {
   return index.seriesOf(view, measurement.id);
 }
 
 function* matchBinary(
   condition: Extract<Expression, { kind: "binary" }>,
-  place: SeriesPlaceToMatch,
+  place: SeriesMatchContext,
 ): Steps<SeriesIds> {
   const { operator, left, right } = condition;
   if (operator === "AND" || operator === "OR") {
-    const one = yield* matchInSteps(left, place);
-    const two = yield* matchInSteps(right, place);
+    const one = yield* matchSeriesInSteps(left, place);
+    const two = yield* matchSeriesInSteps(right, place);
     return operator === "AND" ? intersectIds(one, two) : uniteIds([one, two]);
   }
   const reversed = left.kind === "string";
@@ -90,10 +91,10 @@ function* matchBinary(
   switch (operator) {
     case "=":
     case "=~":
-      return yield* seriesWith(name.name, testerOf(value), place);
+      return yield* seriesWith(name.name, tagValueMatcher(value), place);
     case "!=":
     case "!~": {
-      const found = yield* seriesWith(name.name, testerOf(value), place);
+      const found = yield* seriesWith(name.name, tagValueMatcher(value), place);
       return subtractIds(yield* candidates(name.name, place), found);
     }
     default:
@@ -102,16 +103,16 @@ function* matchBinary(
 }
 
 /** Returns the series that can satisfy a negated comparison of this tag. */
-function* candidates(key: string, place: SeriesPlaceToMatch): Steps<SeriesIds> {
+function* candidates(key: string, place: SeriesMatchContext): Steps<SeriesIds> {
   const { needsTag = false } = place;
   return !needsTag || key === "_name" ? all(place) : yield* withKey(key, place);
 }
 
 /** Returns the series that have the tag. */
-function* withKey(key: string, { index, view, measurement }: SeriesPlaceToMatch): Steps<SeriesIds> {
+function* withKey(key: string, { index, view, measurement }: SeriesMatchContext): Steps<SeriesIds> {
   const sets: SeriesIds[] = [];
   for (const set of index.setsWithKey(view, measurement.id, key)) {
-    if (sets.push(set) % STEP_ITEMS === 0) yield;
+    if (sets.push(set) % ITEMS_PER_STEP === 0) yield;
   }
   return uniteIds(sets);
 }
@@ -122,7 +123,7 @@ interface Tester {
   readonly matches: (value: string) => boolean;
 }
 
-export function testerOf(operand: Expression): Tester {
+export function tagValueMatcher(operand: Expression): Tester {
   if (operand.kind === "string") {
     return { exact: operand.value, matches: (value) => value === operand.value };
   }
@@ -141,7 +142,7 @@ export function regexTester(source: string): (text: string) => boolean {
 function* seriesWith(
   key: string,
   { exact, matches }: Tester,
-  place: SeriesPlaceToMatch,
+  place: SeriesMatchContext,
 ): Steps<SeriesIds> {
   const { index, view, measurement, needsTag = false } = place;
   if (key === "_name") return matches(measurement.name) ? all(place) : noSeries;
@@ -156,7 +157,7 @@ function* seriesWith(
     let seen = 0;
     for (const { value, series } of index.tagValues(view, measurement.id, key)) {
       if (matches(value)) sets.push(series());
-      if (++seen % STEP_ITEMS === 0) yield;
+      if (++seen % ITEMS_PER_STEP === 0) yield;
     }
   }
   return uniteIds(sets);
@@ -180,13 +181,13 @@ export function mentionsTime(condition: Expression | undefined): boolean {
  * Removes equality comparisons with numbers and booleans, which InfluxDB 1.x ignores when it lists
  * series and tags.
  */
-export function aboutTags(condition: Expression | undefined): Expression | undefined {
-  if (condition?.kind === "parens") return aboutTags(condition.inner);
+export function withoutFieldEqualities(condition: Expression | undefined): Expression | undefined {
+  if (condition?.kind === "parens") return withoutFieldEqualities(condition.inner);
   if (condition?.kind !== "binary") return condition;
   const { operator, left, right } = condition;
   if (operator === "AND" || operator === "OR") {
-    const one = aboutTags(left);
-    const two = aboutTags(right);
+    const one = withoutFieldEqualities(left);
+    const two = withoutFieldEqualities(right);
     if (one === undefined || two === undefined) return one ?? two;
     return { ...condition, left: one, right: two };
   }
@@ -202,12 +203,17 @@ const valueKinds: ReadonlySet<Expression["kind"]> = new Set([
 ]);
 
 /** Replaces comparisons of field values with false, as InfluxDB 1.x does when it counts series. */
-export function onlyOfTags(condition: Expression): Expression {
-  if (condition.kind === "parens") return { ...condition, inner: onlyOfTags(condition.inner) };
+export function withFieldComparisonsFalse(condition: Expression): Expression {
+  if (condition.kind === "parens")
+    return { ...condition, inner: withFieldComparisonsFalse(condition.inner) };
   if (condition.kind !== "binary" || mentionsTime(condition)) return condition;
   const { operator, left, right } = condition;
   if (operator === "AND" || operator === "OR") {
-    return { ...condition, left: onlyOfTags(left), right: onlyOfTags(right) };
+    return {
+      ...condition,
+      left: withFieldComparisonsFalse(left),
+      right: withFieldComparisonsFalse(right),
+    };
   }
   const isOfTag = [left, right].some(({ kind }) => kind === "string" || kind === "regex");
   return isOfTag && tagOperators.has(operator) ? condition : { kind: "boolean", value: false };

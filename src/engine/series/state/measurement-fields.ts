@@ -11,13 +11,13 @@ import type { GroupCache } from "../../../models/series/catalog/shard-groups.ts"
 import { strongestType } from "../../../models/series/columns/field-type.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
-export interface TypedSpan extends TypeRange {
+export interface PolicyTimeRange extends TypeRange {
   readonly policyIds: readonly number[];
 }
 
-export function groupSpan(
+export function shardGroupsInRange(
   view: ReadView,
-  { policyIds, from, to }: TypedSpan,
+  { policyIds, from, to }: PolicyTimeRange,
   cache?: GroupCache,
 ): GroupSpan {
   return new GroupSpan(view, {
@@ -29,7 +29,7 @@ export function groupSpan(
 }
 
 /** Returns the fields that have points in the span, with their types in that span. */
-export function fieldsOf(measurement: Measurement, span: GroupSpan): readonly FieldInfo[] {
+export function fieldsInSpan(measurement: Measurement, span: GroupSpan): readonly FieldInfo[] {
   const there = span.fieldsOf(measurement);
   const { newestFields } = measurement;
   if (there === undefined && newestFields === measurement.fields) return newestFields;
@@ -47,7 +47,7 @@ export function fieldsOf(measurement: Measurement, span: GroupSpan): readonly Fi
  * Returns one entry for each type that a field has in the span. A field with only one type is
  * included even if it has no points.
  */
-export function formsOf(measurement: Measurement, span: GroupSpan): readonly Field[] {
+export function fieldTypesInSpan(measurement: Measurement, span: GroupSpan): readonly Field[] {
   const { newestFields } = measurement;
   const isPlain = ({ name, isSet }: Field): boolean => {
     return isSet === true || measurement.formsOf(name).length === 1;

@@ -13,7 +13,7 @@ interface StoredParts {
   readonly tags: TagCache;
 }
 
-export interface OpenToSelect {
+export interface SelectSnapshot {
   readonly data: StoredSelectData;
   /** Access to the points on all shards, or undefined if `data` has all points. */
   readonly shards: PointShards | undefined;
@@ -24,7 +24,7 @@ export interface OpenToSelect {
  * Opens a snapshot with only this shard's points, which is enough for planning. The caller must
  * release it.
  */
-export function storedData({ shard, models, tags }: StoredParts): StoredSelectData {
+export function openLocalSelectData({ shard, models, tags }: StoredParts): StoredSelectData {
   const snapshot = shard.snapshot();
   const points = models.storage.view();
   const lookups = models.lookups.current();
@@ -32,9 +32,12 @@ export function storedData({ shard, models, tags }: StoredParts): StoredSelectDa
 }
 
 /** Opens snapshots of all shards. With a single shard, the result is returned synchronously. */
-export function openToSelect(parts: StoredParts, pace: Pace): OpenToSelect | Promise<OpenToSelect> {
+export function openSelectSnapshot(
+  parts: StoredParts,
+  pace: Pace,
+): SelectSnapshot | Promise<SelectSnapshot> {
   const { points } = parts.models;
-  const data = storedData(parts);
+  const data = openLocalSelectData(parts);
   if (!points.isSpread) return { data, shards: undefined, release: () => data.release() };
   return points.views(pace).then(
     (views) => {

@@ -7,21 +7,21 @@ import { splitCondition } from "../../../influxql/select/compile/time-condition.
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
-import { matchInSteps } from "./match-series.ts";
-import { askOwners } from "../points/point-views.ts";
-import type { ShowState } from "./series-state.ts";
+import { matchSeriesInSteps } from "./match-series.ts";
+import { callOwningShards } from "../points/point-views.ts";
+import type { ShowContext } from "./series-state.ts";
 import type { Steps } from "./steps.ts";
 
 /** Returns the ids of the matching series in ascending order. */
 export function* seriesInRange(
   measurement: Measurement,
   condition: Expression | undefined,
-  { needsTag = false, ...state }: ShowState & { readonly needsTag?: boolean },
+  { needsTag = false, ...state }: ShowContext & { readonly needsTag?: boolean },
 ): Steps<SeriesIds> {
   const { models, view, now } = state;
   const place = { index: models.index, view, measurement, needsTag };
   const { range, rest } = splitCondition(condition, { now, zone: undefined });
-  const ids = yield* matchInSteps(rest, place);
+  const ids = yield* matchSeriesInSteps(rest, place);
   const { from = TIME_MIN, to = TIME_MAX } = range;
   if (range.from === undefined && range.to === undefined) return ids;
   const database = models.catalog.databases.find(({ id }) => id === measurement.databaseId);
@@ -29,7 +29,7 @@ export function* seriesInRange(
   const span = { from: from < TIME_MIN ? TIME_MIN : from, to: to > TIME_MAX ? TIME_MAX : to };
   const spans = span.from > span.to ? [] : policies.map(({ id }) => ({ policyId: id, ...span }));
   const views = yield* state.wait(state.views());
-  const asking = askOwners(views, ids, (shard, seriesIds) => {
+  const asking = callOwningShards(views, ids, (shard, seriesIds) => {
     return views.ask(shard, "withPoints", { measurementId: measurement.id, seriesIds, spans });
   });
   return Uint32Array.from((yield* state.wait(asking)).flat()).sort();

@@ -9,14 +9,14 @@ import { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import type { SeriesStorageOptions } from "../../../models/series/points/storage.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { SpreadPoints } from "../points/spread-points.ts";
+import { ShardedPointStore } from "../points/spread-points.ts";
 import type {
-  ApiKeyContent,
-  BindingContent,
-  ContinuousContent,
-  SubscriptionContent,
+  StoredApiKey,
+  StoredSeriesBinding,
+  StoredContinuousQuery,
+  StoredSubscription,
 } from "./definition-contents.ts";
-import { OwnPoints } from "../points/own-points.ts";
+import { LocalPointStore } from "../points/own-points.ts";
 import type { PointStore } from "../points/point-store.ts";
 
 export interface SeriesModels {
@@ -27,33 +27,36 @@ export interface SeriesModels {
   readonly storage: SeriesStorage;
   /** The store that currently holds the points: `own` or `spread`. */
   readonly points: PointStore;
-  readonly own: OwnPoints;
-  readonly spread: SpreadPoints;
-  readonly continuousQueries: Definitions<ContinuousContent>;
-  readonly subscriptions: Definitions<SubscriptionContent>;
-  readonly bindings: Definitions<BindingContent>;
-  readonly apiKeys: Definitions<ApiKeyContent>;
+  readonly own: LocalPointStore;
+  readonly spread: ShardedPointStore;
+  readonly continuousQueries: Definitions<StoredContinuousQuery>;
+  readonly subscriptions: Definitions<StoredSubscription>;
+  readonly bindings: Definitions<StoredSeriesBinding>;
+  readonly apiKeys: Definitions<StoredApiKey>;
 }
 
 /** The options for the models' background work. */
-export type SeriesBackground = Omit<SeriesStorageOptions, "shard">;
+export type SeriesBackgroundOptions = Omit<SeriesStorageOptions, "shard">;
 
 /** Loads the models' in-memory state from the shard's rows. */
-export function openSeriesModels(shard: Shard, background: SeriesBackground): SeriesModels {
+export function openSeriesModels(shard: Shard, background: SeriesBackgroundOptions): SeriesModels {
   const { tip } = shard;
   const catalog = new Catalog(tip);
   const index = new SeriesIndex(tip, { runWork: (step) => storage.work(step) });
-  const continuousQueries = new Definitions<ContinuousContent>(definitionKind.continuousQuery, tip);
-  const subscriptions = new Definitions<SubscriptionContent>(definitionKind.subscription, tip);
-  const bindings = new Definitions<BindingContent>(definitionKind.binding, tip);
-  const apiKeys = new Definitions<ApiKeyContent>(definitionKind.apiKey, tip);
+  const continuousQueries = new Definitions<StoredContinuousQuery>(
+    definitionKind.continuousQuery,
+    tip,
+  );
+  const subscriptions = new Definitions<StoredSubscription>(definitionKind.subscription, tip);
+  const bindings = new Definitions<StoredSeriesBinding>(definitionKind.binding, tip);
+  const apiKeys = new Definitions<StoredApiKey>(definitionKind.apiKey, tip);
   const definitions = { continuousQueries, subscriptions, bindings, apiKeys };
   for (const each of [catalog, index, ...Object.values(definitions)]) shard.attach(each);
   // The storage attaches itself to the shard.
   const storage = new SeriesStorage({ shard, ...background });
   index.resumeWork(tip);
-  const own = new OwnPoints(shard, storage, background.clock);
-  const spread = new SpreadPoints(shard, own, background.clock);
+  const own = new LocalPointStore(shard, storage, background.clock);
+  const spread = new ShardedPointStore(shard, own, background.clock);
   return {
     catalog,
     index,

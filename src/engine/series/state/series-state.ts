@@ -12,7 +12,7 @@ import type { PointViews } from "../points/point-views.ts";
 import type { SeriesModels } from "./series-models.ts";
 import type { Steps } from "./steps.ts";
 
-export interface SeriesState {
+export interface SeriesStatementContext {
   readonly models: SeriesModels;
   readonly view: ReadView;
   /** The database of the request; "" if none was given. */
@@ -21,7 +21,7 @@ export interface SeriesState {
   readonly now: bigint;
 }
 
-export interface ShowState extends SeriesState {
+export interface ShowContext extends SeriesStatementContext {
   /** Returns snapshots of the points, which are opened by the first call. */
   readonly views: () => Promise<PointViews>;
   /** Pauses the statement until the promise resolves. */
@@ -29,7 +29,7 @@ export interface ShowState extends SeriesState {
 }
 
 /** Returns the database of the ON clause, or else of the request. Throws if it does not exist. */
-export function databaseOf(state: SeriesState, on: string): SeriesDatabase {
+export function databaseOf(state: SeriesStatementContext, on: string): SeriesDatabase {
   const name = on === "" ? state.database : on;
   if (name === "") throw seriesError("INVALID_ARGUMENT", "database name required");
   const database = state.models.catalog.database(name);
@@ -42,7 +42,7 @@ export function databaseOf(state: SeriesState, on: string): SeriesDatabase {
  * all.
  */
 export function measurementsOf(
-  state: SeriesState,
+  state: SeriesStatementContext,
   database: SeriesDatabase,
   sources: readonly MeasurementSource[],
 ): readonly Measurement[] {
@@ -76,7 +76,10 @@ export function compareNames(a: string, b: string): number {
 }
 
 /** Applies LIMIT and OFFSET. */
-export function limited<T>(rows: readonly T[], { limit, offset }: ShowParts): readonly T[] {
+export function applyLimitAndOffset<T>(
+  rows: readonly T[],
+  { limit, offset }: ShowParts,
+): readonly T[] {
   if (limit === 0 && offset === 0) return rows;
   return rows.slice(offset, limit === 0 ? undefined : offset + limit);
 }

@@ -7,10 +7,10 @@ import { compareKeys } from "../../../base/key.ts";
 export type Steps<T> = Generator<undefined, T, undefined>;
 
 /** The number of small items to process between two yields. */
-export const STEP_ITEMS = 256;
+export const ITEMS_PER_STEP = 256;
 
 /** Runs steps to completion without pausing, and returns their result. */
-export function finish<T>(steps: Steps<T>): T {
+export function runStepsToEnd<T>(steps: Steps<T>): T {
   for (;;) {
     const { done, value } = steps.next();
     if (done === true) return value;
@@ -22,13 +22,13 @@ export function finish<T>(steps: Steps<T>): T {
  */
 export function* sortInSteps(texts: string[]): Steps<string[]> {
   let from = texts;
-  for (let start = 0; start < from.length; start += STEP_ITEMS) {
-    const run = from.slice(start, start + STEP_ITEMS).toSorted(compareKeys);
+  for (let start = 0; start < from.length; start += ITEMS_PER_STEP) {
+    const run = from.slice(start, start + ITEMS_PER_STEP).toSorted(compareKeys);
     for (let i = 0; i < run.length; i++) from[start + i] = run[i] as string;
     yield;
   }
   let to = new Array<string>(from.length);
-  for (let length = STEP_ITEMS; length < from.length; length *= 2) {
+  for (let length = ITEMS_PER_STEP; length < from.length; length *= 2) {
     for (let start = 0; start < from.length; start += 2 * length) {
       yield* mergeRuns(from, to, { start, length });
     }
@@ -51,14 +51,14 @@ function* mergeRuns(
     const takesLeft =
       right === end || (left < middle && (from[left] as string) <= (from[right] as string));
     to[at] = from[takesLeft ? left++ : right++] as string;
-    if (at % STEP_ITEMS === 0) yield;
+    if (at % ITEMS_PER_STEP === 0) yield;
   }
 }
 
 /**
  * Lets steps wait for a promise. The code that runs the steps must await `pending` after each step.
  */
-export class StepWaits {
+export class StepAwaiter {
   pending: Promise<void> | undefined;
 
   *wait<T>(answer: Promise<T>): Steps<T> {

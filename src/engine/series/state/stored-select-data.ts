@@ -24,8 +24,8 @@ import type {
   SeriesView,
 } from "../../../models/series/columns/series-scan.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
-import type { Lookups } from "./lookup-cache.ts";
-import { fieldsOf, groupSpan } from "./measurement-fields.ts";
+import type { CachedSeriesLookups } from "./lookup-cache.ts";
+import { fieldsInSpan, shardGroupsInRange } from "./measurement-fields.ts";
 import type { SeriesModels } from "./series-models.ts";
 
 /** The maximum number of series whose tags are cached between queries. */
@@ -78,22 +78,22 @@ export class TagCache {
   }
 }
 
-export interface StoredState {
+export interface StoredSelectParts {
   readonly models: Pick<SeriesModels, "catalog" | "index">;
   readonly tags: TagCache;
   /** The snapshot of the index, taken at the same moment as `points`. */
   readonly snapshot: Snapshot;
   readonly points: SeriesView;
   /** Cached lookups that are valid for the snapshot. */
-  readonly lookups?: Lookups;
+  readonly lookups?: CachedSeriesLookups;
 }
 
 export class StoredSelectData implements SelectData {
-  readonly #state: StoredState;
+  readonly #state: StoredSelectParts;
   readonly #measurements = new Map<string, MeasurementInfo>();
   readonly #spans = new Map<string, GroupSpan>();
 
-  constructor(state: StoredState) {
+  constructor(state: StoredSelectParts) {
     this.#state = state;
   }
 
@@ -165,12 +165,12 @@ export class StoredSelectData implements SelectData {
   #spanOf(key: string, policyId: number, { from, to }: TypeRange): GroupSpan {
     return getOrCreate(this.#spans, key, () => {
       const { snapshot, lookups } = this.#state;
-      return groupSpan(snapshot, { from, to, policyIds: [policyId] }, lookups?.groups);
+      return shardGroupsInRange(snapshot, { from, to, policyIds: [policyId] }, lookups?.groups);
     });
   }
 }
 
-interface MeasurementPlace {
+interface MeasurementScope {
   readonly policyId: number;
   readonly span: GroupSpan;
 }
@@ -182,11 +182,11 @@ class StoredMeasurement implements MeasurementInfo {
   readonly name: string;
   readonly #measurement: Measurement;
   readonly #span: GroupSpan;
-  readonly #state: StoredState;
+  readonly #state: StoredSelectParts;
   #fields: readonly FieldInfo[] | undefined;
   #tagKeys: readonly string[] | undefined;
 
-  constructor(state: StoredState, measurement: Measurement, place: MeasurementPlace) {
+  constructor(state: StoredSelectParts, measurement: Measurement, place: MeasurementScope) {
     this.policyId = place.policyId;
     this.measurementId = measurement.id;
     this.name = measurement.name;
@@ -196,7 +196,7 @@ class StoredMeasurement implements MeasurementInfo {
   }
 
   get fields(): readonly FieldInfo[] {
-    return (this.#fields ??= fieldsOf(this.#measurement, this.#span));
+    return (this.#fields ??= fieldsInSpan(this.#measurement, this.#span));
   }
 
   get tagKeys(): readonly string[] {

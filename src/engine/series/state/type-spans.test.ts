@@ -6,13 +6,13 @@ import { unlimitedMemory } from "../../../influxql/held-memory.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SelectRunner } from "../standing/select-runner.ts";
-import { typeSpansOf } from "./type-spans.ts";
+import { splitAtTypeChanges } from "./type-spans.ts";
 
 const second = 1_000_000_000n;
 const week = 7n * 86_400n * second;
 const monday = BigInt(Date.parse("2026-01-05T00:00:00Z")) * 1_000_000n;
 
-test("typeSpansOf() cuts a write where types change, so that no value is left out", async () => {
+test("splitAtTypeChanges() cuts a write where types change, so that no value is left out", async () => {
   const { shard, clock, models, write } = await openQueryFixture();
   const values = [1n, 2n, "x", 4.5] as const;
   const texts = ["1i", "2i", '"x"', "4.5"];
@@ -26,7 +26,7 @@ test("typeSpansOf() cuts a write where types change, so that no value is left ou
     return { seriesId: 1, measurementId: m.id, time, fields: { [id]: value } };
   });
   const batches = [seriesBatch(points)];
-  assert.deepEqual(typeSpansOf(batches, { view: shard.tip, catalog }), [
+  assert.deepEqual(splitAtTypeChanges(batches, { view: shard.tip, catalog }), [
     { from: monday, to: monday + 2n * week - 1n },
     { from: monday + 2n * week, to: monday + 3n * week - 1n },
     { from: monday + 3n * week, to: monday + 3n * week + second - 1n },

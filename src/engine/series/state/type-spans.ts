@@ -11,7 +11,7 @@ import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
 /** An inclusive time range in nanoseconds. */
-export interface TypeSpan {
+export interface UniformTypeSpan {
   readonly from: bigint;
   readonly to: bigint;
 }
@@ -23,10 +23,10 @@ interface Seconds {
 }
 
 /** Returns the spans in time order. There is a single span if no type changes. */
-export function typeSpansOf(
+export function splitAtTypeChanges(
   batches: readonly WriteBatch[],
   { view, catalog }: { readonly view: ReadView; readonly catalog: Catalog },
-): readonly TypeSpan[] {
+): readonly UniformTypeSpan[] {
   const ends = new Set<number>();
   const all = { from: Infinity, to: -Infinity };
   for (const batch of batches) {
@@ -49,8 +49,8 @@ export function typeSpansOf(
 }
 
 /** Restricts a data source to the points in the span. */
-export function within(data: SelectData, span: TypeSpan): SelectData {
-  const clip = ({ from = span.from, to = span.to }: TypeRange): TypeSpan => ({
+export function restrictDataToSpan(data: SelectData, span: UniformTypeSpan): SelectData {
+  const clip = ({ from = span.from, to = span.to }: TypeRange): UniformTypeSpan => ({
     from: from > span.from ? from : span.from,
     to: to < span.to ? to : span.to,
   });

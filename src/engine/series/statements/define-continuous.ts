@@ -12,11 +12,11 @@ import {
   seriesError,
 } from "../../../models/series/catalog/series-error.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { comesBack } from "../standing/copy-circles.ts";
+import { readsOwnResults } from "../standing/copy-circles.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { whatNeedsWindows } from "../standing/stream-statement.ts";
+import { clauseRequiringGroupByTime } from "../standing/stream-statement.ts";
 
-export interface ContinuousMaker {
+export interface CreateContinuousQueryContext {
   readonly models: SeriesModels;
   /** The index of the log record that will contain this operation. */
   readonly record: number;
@@ -27,7 +27,7 @@ export interface ContinuousMaker {
 export function createContinuousQuery(
   tx: Transaction,
   statement: CreateContinuousQuery,
-  { models, record, user }: ContinuousMaker,
+  { models, record, user }: CreateContinuousQueryContext,
 ): void {
   const { name } = statement;
   const database = models.catalog.database(statement.database);
@@ -61,7 +61,7 @@ export function createContinuousQuery(
  * own results.
  */
 function checkCopy(select: SelectStatement, { continuousQueries }: SeriesModels): void {
-  const needs = whatNeedsWindows(compileSelect(select, 0n));
+  const needs = clauseRequiringGroupByTime(compileSelect(select, 0n));
   if (needs !== undefined) {
     throw new QueryError(`${needs} GROUP BY time(...) in a continuous query`);
   }
@@ -69,7 +69,7 @@ function checkCopy(select: SelectStatement, { continuousQueries }: SeriesModels)
     const [statement] = content.copies === true ? parseQuery(content.text) : [];
     return statement?.kind === "create continuous query" ? [statement.select] : [];
   });
-  if (!comesBack(select, others)) return;
+  if (!readsOwnResults(select, others)) return;
   throw new QueryError(
     "a continuous query without GROUP BY time(...) cannot write into what it reads",
   );

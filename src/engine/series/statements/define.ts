@@ -16,11 +16,11 @@ import type { PolicySpec } from "../../../models/series/catalog/retention-policy
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { createContinuousQuery } from "./define-continuous.ts";
-import type { ContinuousMaker } from "./define-continuous.ts";
+import type { CreateContinuousQueryContext } from "./define-continuous.ts";
 import { renameDatabase } from "./rename-database.ts";
 import { renameInDefinitions } from "./rename-in-definitions.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { beginChange } from "./pending-changes.ts";
+import { beginMeasurementChange } from "./pending-changes.ts";
 
 const kinds = [
   "create database",
@@ -39,16 +39,16 @@ const kinds = [
 ] as const satisfies readonly Statement["kind"][];
 
 /** The kinds of statements that this file executes. */
-export type DefiningKind = (typeof kinds)[number];
-export type Defining = StatementOf<DefiningKind>;
+export type DdlStatementKind = (typeof kinds)[number];
+export type DdlStatement = StatementOf<DdlStatementKind>;
 
 const definingKinds: ReadonlySet<Statement["kind"]> = new Set(kinds);
 
-export function isDefining(statement: Statement): statement is Defining {
+export function isDdlStatement(statement: Statement): statement is DdlStatement {
   return definingKinds.has(statement.kind);
 }
 
-export interface DefiningPlace extends ContinuousMaker {
+export interface DdlContext extends CreateContinuousQueryContext {
   /** The default database of the request. */
   readonly database: string;
   /** The current time in Unix nanoseconds. */
@@ -56,7 +56,7 @@ export interface DefiningPlace extends ContinuousMaker {
 }
 
 /** Executes a statement within a shard operation. */
-export function define(tx: Transaction, statement: Defining, place: DefiningPlace): void {
+export function executeDdl(tx: Transaction, statement: DdlStatement, place: DdlContext): void {
   const { models, database } = place;
   const { catalog } = models;
   switch (statement.kind) {
@@ -149,7 +149,7 @@ function dropDatabase(tx: Transaction, name: string, models: SeriesModels): void
 function createSubscription(
   tx: Transaction,
   statement: StatementOf<"create subscription">,
-  { models: { catalog, subscriptions }, user }: DefiningPlace,
+  { models: { catalog, subscriptions }, user }: DdlContext,
 ): void {
   const { name, policy, mode, destinations, condition } = statement;
   for (const destination of destinations) checkDestination(destination);
@@ -186,7 +186,7 @@ function dropSubscription(
 function createBinding(
   tx: Transaction,
   statement: StatementOf<"create binding">,
-  { models: { catalog, bindings }, user }: DefiningPlace,
+  { models: { catalog, bindings }, user }: DdlContext,
 ): void {
   const database = catalog.needDatabase(statement.database);
   catalog.needPolicy(database, statement.into.policy);
@@ -211,13 +211,13 @@ function alterMeasurement(
   if (databaseName === "") throw seriesError("INVALID_ARGUMENT", "database name required");
   const measurement = catalog.measurement(catalog.needDatabase(databaseName), name);
   if (measurement === undefined) throw seriesError("NOT_FOUND", `measurement not found: ${name}`);
-  if (measurement.pending !== undefined && waitsForChanges(statement)) {
+  if (measurement.pending !== undefined && waitsForMeasurementChange(statement)) {
     throw seriesError("CONFLICT", `measurement ${name} is still being changed: try again`);
   }
   switch (change.kind) {
     case "drop field":
     case "rename value":
-      return beginChange(tx, { measurement, change }, models);
+      return beginMeasurementChange(tx, { measurement, change }, models);
     case "rename":
       catalog.renameMeasurement(tx, measurement, change.to);
       return renameInDefinitions(tx, models, (place) => {
@@ -243,7 +243,7 @@ function alterMeasurement(
  * Returns true for an ALTER MEASUREMENT that must wait until a pending rewrite of the measurement
  * has finished.
  */
-export function waitsForChanges(statement: Defining): boolean {
+export function waitsForMeasurementChange(statement: DdlStatement): boolean {
   if (statement.kind !== "alter measurement") return false;
   return ["drop field", "rename value", "rename tag"].includes(statement.change.kind);
 }

@@ -9,26 +9,26 @@ import type { Measurement } from "../../../models/series/catalog/measurement.ts"
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { matchSeries, mentionsTime } from "../state/match-series.ts";
-import { fieldsOf, groupSpan } from "../state/measurement-fields.ts";
-import type { TypedSpan } from "../state/measurement-fields.ts";
+import { fieldsInSpan, shardGroupsInRange } from "../state/measurement-fields.ts";
+import type { PolicyTimeRange } from "../state/measurement-fields.ts";
 import type { FieldCondition } from "../points/point-store.ts";
 import { measurementsOf } from "../state/series-state.ts";
-import type { SeriesState } from "../state/series-state.ts";
+import type { SeriesStatementContext } from "../state/series-state.ts";
 import { removeEmptySeries } from "./empty-series.ts";
 
 /** Returns true if a DELETE selects individual points rather than whole series. */
-export function deletesPoints(
+export function isPartialSeriesDelete(
   { condition, sources }: StatementOf<"delete">,
-  state: SeriesState,
+  state: SeriesStatementContext,
 ): boolean {
   if (condition === undefined) return false;
   if (mentionsTime(condition)) return true;
   const database = state.models.catalog.database(state.database);
   if (database === undefined) return false;
-  return measurementsOf(state, database, sources).some((each) => namesField(condition, each));
+  return measurementsOf(state, database, sources).some((each) => mentionsField(condition, each));
 }
 
-export function namesField(condition: Expression, measurement: Measurement): boolean {
+export function mentionsField(condition: Expression, measurement: Measurement): boolean {
   return anyExpression(condition, (part) => {
     return part.kind === "reference" && measurement.field(part.name) !== undefined;
   });
@@ -37,13 +37,13 @@ export function namesField(condition: Expression, measurement: Measurement): boo
 /** Deletes the points, and resolves when that is durable. */
 export async function deletePoints(
   { sources, condition }: StatementOf<"delete">,
-  state: SeriesState,
+  state: SeriesStatementContext,
 ): Promise<void> {
   const database = state.models.catalog.needDatabase(state.database);
   const { range, rest } = splitCondition(condition, { now: state.now, zone: undefined });
   const { from = TIME_MIN, to = TIME_MAX } = range;
   for (const measurement of measurementsOf(state, database, sources)) {
-    const seriesIds = seriesToLookAt(measurement, rest, state);
+    const seriesIds = candidateSeries(measurement, rest, state);
     for (const { id: policyId } of database.policies) {
       const span = { policyIds: [policyId], from, to };
       const where = rest && whereOf(measurement, rest, { ...state, span });
@@ -54,15 +54,15 @@ export async function deletePoints(
 }
 
 /** Returns the series that may have points to delete. */
-function seriesToLookAt(
+function candidateSeries(
   measurement: Measurement,
   condition: Expression | undefined,
-  { models, view }: SeriesState,
+  { models, view }: SeriesStatementContext,
 ): SeriesIds {
   const place = { index: models.index, view, measurement };
   // Keep these as two calls: the minifier terser turns the single-expression form into a syntax
   // error.
-  if (condition !== undefined && namesField(condition, measurement)) {
+  if (condition !== undefined && mentionsField(condition, measurement)) {
     return matchSeries(undefined, place);
   }
   return matchSeries(condition, place);
@@ -72,10 +72,10 @@ function seriesToLookAt(
 function whereOf(
   measurement: Measurement,
   condition: Expression,
-  { models, view, span }: SeriesState & { readonly span: TypedSpan },
+  { models, view, span }: SeriesStatementContext & { readonly span: PolicyTimeRange },
 ): FieldCondition | undefined {
-  if (!namesField(condition, measurement)) return undefined;
+  if (!mentionsField(condition, measurement)) return undefined;
   const tags = { get: (seriesId: number) => models.index.tagsOf(view, measurement.id, seriesId) };
-  const fields = fieldsOf(measurement, groupSpan(view, span));
+  const fields = fieldsInSpan(measurement, shardGroupsInRange(view, span));
   return { measurementId: measurement.id, condition, fields, tags };
 }

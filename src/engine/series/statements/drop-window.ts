@@ -13,15 +13,15 @@ import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
 import { ascendingIds, intersectIds } from "../../../models/series/index/series-ids.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { shardsOf } from "../show/show-server.ts";
+import { windowsAsInfluxShards } from "../show/show-server.ts";
 import { removeEmptySeries } from "./empty-series.ts";
 
-export interface DropParts {
+export interface DropWindowParts {
   readonly shard: Shard;
   readonly models: SeriesModels;
 }
 
-export interface DoomedWindow {
+export interface WindowToDrop {
   readonly at: WindowPlace;
   readonly database: SeriesDatabase;
   /** Returns true if the window must still be dropped under the current policy. */
@@ -29,11 +29,11 @@ export interface DoomedWindow {
 }
 
 /** Drops a window whose points are all sealed into blocks. Resolves when that is durable. */
-export async function dropWindow(window: DoomedWindow, parts: DropParts): Promise<void> {
+export async function dropWindow(window: WindowToDrop, parts: DropWindowParts): Promise<void> {
   const { shard, models } = parts;
   const { at } = window;
   const ids = await models.points.seriesIn(at);
-  const doomed = { at, isStill: () => isStillDoomed(window, parts) };
+  const doomed = { at, isStill: () => shouldStillDrop(window, parts) };
   const gone: number[][] = [];
   for (const measurement of models.catalog.measurements(window.database)) {
     const seriesIds = intersectIds(models.index.seriesOf(shard.tip, measurement.id), ids);
@@ -41,10 +41,10 @@ export async function dropWindow(window: DoomedWindow, parts: DropParts): Promis
   }
   await models.points.withWindows(at.policyId, (tx, windows) => {
     tx.useReserve();
-    const policy = policyNow(window, parts);
+    const policy = currentPolicyOf(window, parts);
     if (policy === undefined) return;
     const policyIds = [at.policyId];
-    if (isStillDoomed(window, parts)) {
+    if (shouldStillDrop(window, parts)) {
       models.points.drop(tx, { policyIds, startHour: at.startHour });
       const left = windows.filter(({ startHour }) => startHour !== at.startHour);
       models.catalog.removeEmptyGroups(tx, policy, { gone: at, left });
@@ -56,9 +56,9 @@ export async function dropWindow(window: DoomedWindow, parts: DropParts): Promis
 }
 
 /** Executes DROP SHARD, which drops the window that SHOW SHARDS lists under this id. */
-export async function dropShard(id: bigint, parts: DropParts): Promise<void> {
+export async function dropShard(id: bigint, parts: DropWindowParts): Promise<void> {
   const { models } = parts;
-  const shards = shardsOf(models, await models.points.windows());
+  const shards = windowsAsInfluxShards(models, await models.points.windows());
   const found = shards.find((each) => BigInt(each.id) === id);
   if (found === undefined) return;
   const database = models.catalog.needDatabase(found.database);
@@ -68,15 +68,15 @@ export async function dropShard(id: bigint, parts: DropParts): Promise<void> {
   await dropWindow({ at: { policyId, startHour }, database, isDoomed: () => true }, parts);
 }
 
-function isStillDoomed(window: DoomedWindow, parts: DropParts): boolean {
-  const policy = policyNow(window, parts);
+function shouldStillDrop(window: WindowToDrop, parts: DropWindowParts): boolean {
+  const policy = currentPolicyOf(window, parts);
   return policy !== undefined && window.isDoomed(policy);
 }
 
 /** Returns the window's current policy, or undefined if the policy was dropped. */
-export function policyNow(
-  { at, database }: DoomedWindow,
-  parts: DropParts,
+export function currentPolicyOf(
+  { at, database }: WindowToDrop,
+  parts: DropWindowParts,
 ): RetentionPolicy | undefined {
   const now = parts.models.catalog.database(database.name);
   return now?.id === database.id ? now.policies.find(({ id }) => id === at.policyId) : undefined;

@@ -9,7 +9,7 @@ import type { SeriesModels } from "../state/series-models.ts";
 /** The number of series that one operation checks. */
 const SERIES_PER_OPERATION = 256;
 
-export interface DoubtedSeries {
+export interface PossiblyEmptySeries {
   readonly measurement: Measurement;
   readonly seriesIds: Uint32Array;
   /** A window that is being dropped. Its points are ignored as long as isStill() returns true. */
@@ -18,7 +18,7 @@ export interface DoubtedSeries {
 
 /** Removes the given series that are empty. Resolves with their ids when that is durable. */
 export async function removeEmptySeries(
-  { measurement, seriesIds, doomed }: DoubtedSeries,
+  { measurement, seriesIds, doomed }: PossiblyEmptySeries,
   models: SeriesModels,
 ): Promise<number[]> {
   const { catalog, index } = models;

@@ -1,14 +1,14 @@
 /** Implements `SeriesSource` for db.series() in an embedded database. */
 import { parseQuery } from "../../../influxql/parse.ts";
-import { interrupted } from "../results/query-registry.ts";
+import { queryInterruptedError } from "../results/query-registry.ts";
 import type { QueryEvent } from "../results/query-result.ts";
 import type { QueryService } from "./query-service.ts";
-import type { SeriesSource, SourceQuery } from "./series-api.ts";
+import type { SeriesSource, SeriesSourceQuery } from "./series-api.ts";
 import type { SeriesStreams } from "../standing/series-streams.ts";
 import type { SeriesWriteService } from "../results/write-service.ts";
 
 /** The number of rows in one chunk of a result. */
-export const PIECE_ROWS = 1000;
+export const RESULT_CHUNK_ROWS = 1000;
 
 export interface SeriesServices {
   readonly writes: Pick<SeriesWriteService, "write">;
@@ -16,7 +16,7 @@ export interface SeriesServices {
   readonly streams: Pick<SeriesStreams, "open">;
 }
 
-export function localSeries({ writes, queries, streams }: SeriesServices): SeriesSource {
+export function localSeriesSource({ writes, queries, streams }: SeriesServices): SeriesSource {
   return {
     write: (request) => writes.write(request),
     query: (request, signal) => runQuery(queries, request, signal),
@@ -26,11 +26,11 @@ export function localSeries({ writes, queries, streams }: SeriesServices): Serie
 
 async function* runQuery(
   queries: SeriesServices["queries"],
-  { params, ...request }: SourceQuery,
+  { params, ...request }: SeriesSourceQuery,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<QueryEvent, void, undefined> {
-  if (signal?.aborted === true) throw interrupted();
+  if (signal?.aborted === true) throw queryInterruptedError();
   const statements = parseQuery(request.text, params);
-  const run = { ...request, statements, isReadOnly: false, chunkRows: PIECE_ROWS };
+  const run = { ...request, statements, isReadOnly: false, chunkRows: RESULT_CHUNK_ROWS };
   yield* queries.run({ ...run, ...(signal && { signal }) });
 }

@@ -26,7 +26,7 @@ import { splitBatch } from "../../../models/series/lines/split-batch.ts";
 /** The number of series that are copied and then dropped together. */
 const SERIES_PER_ROUND = 1024;
 
-export interface ChangeParts {
+export interface MeasurementChangeParts {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly models: SeriesModels;
@@ -38,7 +38,7 @@ type LongChange = Extract<MeasurementChange, { kind: "drop field" | "rename valu
  * Records a change as pending, within the statement's operation. No other change of the measurement
  * may be pending.
  */
-export function beginChange(
+export function beginMeasurementChange(
   tx: Transaction,
   { measurement, change }: { readonly measurement: Measurement; readonly change: LongChange },
   { catalog, index }: SeriesModels,
@@ -56,7 +56,7 @@ export function beginChange(
   if (value !== to) catalog.setPending(tx, measurement, change);
 }
 
-export function unfinishedMeasurements({ catalog }: SeriesModels): Measurement[] {
+export function measurementsWithPendingChanges({ catalog }: SeriesModels): Measurement[] {
   return catalog.databases.flatMap((database) => {
     return [...catalog.measurements(database)].filter(({ pending }) => pending !== undefined);
   });
@@ -68,7 +68,10 @@ const running = new WeakMap<Measurement, Promise<void>>();
  * Performs the pending change, or waits for it if it is already running. Resolves when it is
  * durable.
  */
-export function finishChange(measurement: Measurement, parts: ChangeParts): Promise<void> {
+export function finishMeasurementChange(
+  measurement: Measurement,
+  parts: MeasurementChangeParts,
+): Promise<void> {
   return getOrCreate(running, measurement, () => {
     return new ChangeWork(measurement, parts).run().finally(() => running.delete(measurement));
   });
@@ -76,9 +79,9 @@ export function finishChange(measurement: Measurement, parts: ChangeParts): Prom
 
 class ChangeWork {
   readonly #measurement: Measurement;
-  readonly #parts: ChangeParts;
+  readonly #parts: MeasurementChangeParts;
 
-  constructor(measurement: Measurement, parts: ChangeParts) {
+  constructor(measurement: Measurement, parts: MeasurementChangeParts) {
     this.#measurement = measurement;
     this.#parts = parts;
   }

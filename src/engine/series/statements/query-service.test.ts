@@ -3,8 +3,8 @@ import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
-import { localAsker } from "../results/query-asker.ts";
-import { UNREAD_MS } from "../results/query-registry.ts";
+import { localQueryCaller } from "../results/query-asker.ts";
+import { QUERY_EVICTION_IDLE_MS } from "../results/query-registry.ts";
 import type { QueryEvent } from "../results/query-result.ts";
 import type { QueryService } from "./query-service.ts";
 
@@ -52,7 +52,10 @@ async function* noChunks(): AsyncGenerator<SeriesChunk> {}
 test("run() shows only visible databases", async () => {
   const { ask } = await openQueryFixture();
   const none = '"series":[{"name":"databases","columns":["name"]}]';
-  assert.equal(await ask("SHOW DATABASES", { asker: { ...localAsker, sees: () => false } }), none);
+  assert.equal(
+    await ask("SHOW DATABASES", { asker: { ...localQueryCaller, sees: () => false } }),
+    none,
+  );
 });
 
 /** Reads only the first event of a query. */
@@ -72,7 +75,7 @@ test("an idle query loses its slot and memory to other queries, and reports why"
   const { ask, queries, clock } = await openQueryFixture(lines, undefined, limits);
   const events = await leaveUnread(queries, "SELECT v FROM m; SELECT v FROM m");
   await assert.rejects(ask("SELECT count(v) FROM m"), { code: "OVERLOADED" });
-  await clock.advance(UNREAD_MS);
+  await clock.advance(QUERY_EVICTION_IDLE_MS);
   assert.match(await ask("SELECT v FROM m"), /^"series"/);
   const rest: QueryEvent[] = [];
   for await (const event of events) rest.push(event);

@@ -15,28 +15,32 @@ import { HeldPart } from "../../../influxql/held-memory.ts";
 import type { HeldMemory } from "../../../influxql/held-memory.ts";
 import { databasesOf } from "../access/series-privileges.ts";
 import type { QueryLimits } from "../../common/settings.ts";
-import { define, isDefining, waitsForChanges } from "./define.ts";
-import type { Defining, DefiningKind } from "./define.ts";
-import { deletePoints, deletesPoints } from "./delete-points.ts";
-import type { ManagedAccess } from "./user-statements.ts";
-import { isManaging, manageAccess, noteManaged } from "./user-statements.ts";
-import { localAsker } from "../results/query-asker.ts";
+import { executeDdl, isDdlStatement, waitsForMeasurementChange } from "./define.ts";
+import type { DdlStatement, DdlStatementKind } from "./define.ts";
+import { deletePoints, isPartialSeriesDelete } from "./delete-points.ts";
+import type { AccessStatementParts } from "./user-statements.ts";
+import {
+  isAccessStatement,
+  executeAccessStatement,
+  auditAccessStatement,
+} from "./user-statements.ts";
+import { localQueryCaller } from "../results/query-asker.ts";
 import type { QueryMemory } from "../results/query-memory.ts";
 import { QueryRegistry } from "../results/query-registry.ts";
 import type { RunningQuery } from "../results/query-registry.ts";
-import { QueryTurns } from "../results/query-turns.ts";
-import type { Message, QueryEvent, ResultSeries } from "../results/query-result.ts";
+import { QueryScheduler } from "../results/query-turns.ts";
+import type { StatementMessage, QueryEvent, ResultSeries } from "../results/query-result.ts";
 import { dropShard } from "./drop-window.ts";
-import { isRemoving, remove } from "./remove.ts";
-import { concernsNames } from "./warn-of-names.ts";
-import type { SeriesState, ShowState } from "../state/series-state.ts";
-import { retentionNotes } from "../show/retention-notes.ts";
-import { show } from "../show/show.ts";
-import type { StandingWork, StatsModule } from "../show/show-server.ts";
+import { isSeriesRemoval, executeSeriesRemoval } from "./remove.ts";
+import { mayBreakContinuousQueries } from "./warn-of-names.ts";
+import type { SeriesStatementContext, ShowContext } from "../state/series-state.ts";
+import { retentionWarnings } from "../show/retention-notes.ts";
+import { executeShow } from "../show/show.ts";
+import type { SeriesTaskStatusSource, StatsModule } from "../show/show-server.ts";
 import type { PointViews } from "../points/point-views.ts";
 import type { Steps } from "../state/steps.ts";
-import { StepWaits } from "../state/steps.ts";
-import { finishChange } from "./pending-changes.ts";
+import { StepAwaiter } from "../state/steps.ts";
+import { finishMeasurementChange } from "./pending-changes.ts";
 import { unlessAborted } from "../points/shard-views.ts";
 import { SelectStatementRunner } from "./select-statements.ts";
 import type { SelectStatementParts } from "./select-statements.ts";
@@ -50,7 +54,7 @@ const BUFFERED_CELL_BYTES = 64;
 const SLICE_MS = 5;
 
 export interface QueryServiceOptions extends SelectStatementParts {
-  readonly access: ManagedAccess;
+  readonly access: AccessStatementParts;
   /** The memory budget that all queries share. */
   readonly memory: QueryMemory;
   /** These two functions supply the results of SHOW STATS and SHOW DIAGNOSTICS. */
@@ -59,22 +63,22 @@ export interface QueryServiceOptions extends SelectStatementParts {
   /** Executes RUN CONTINUOUS QUERY. */
   readonly runContinuous?: (statement: StatementOf<"run continuous query">) => Promise<void>;
   /** Supplies the owners and the status of background tasks for SHOW statements. */
-  readonly work?: StandingWork;
+  readonly work?: SeriesTaskStatusSource;
   /** Called with the statement's kind after a definition was created, changed or dropped. */
-  readonly onDefined?: (kind: DefiningKind) => void;
+  readonly onDefined?: (kind: DdlStatementKind) => void;
 }
 
 export class QueryService {
   readonly registry: QueryRegistry;
   readonly #options: QueryServiceOptions;
   readonly #selects: SelectStatementRunner;
-  readonly #scheduler: QueryTurns;
+  readonly #scheduler: QueryScheduler;
 
   constructor(options: QueryServiceOptions) {
     this.#options = options;
     this.#selects = new SelectStatementRunner(options);
     this.registry = new QueryRegistry(options.clock, options.limits);
-    this.#scheduler = new QueryTurns(options.clock);
+    this.#scheduler = new QueryScheduler(options.clock);
     options.memory.onFull(() => this.registry.endUnread());
   }
 
@@ -89,7 +93,7 @@ export class QueryService {
    * as events.
    */
   async *run(request: QueryRequest): AsyncGenerator<QueryEvent, void, undefined> {
-    const { statements, database, signal, asker = localAsker } = request;
+    const { statements, database, signal, asker = localQueryCaller } = request;
     const info = {
       text: shownText(request.text, statements),
       database,
@@ -137,7 +141,7 @@ export class QueryService {
         yield { kind: "end", statementId, messages: [], error: "not executed" };
         continue;
       }
-      const messages: Message[] = [];
+      const messages: StatementMessage[] = [];
       const run = { request, query, memory, pause, statementId, messages };
       let error: ReturnType<typeof clientErrorOf> | undefined;
       let isEmpty = true;
@@ -153,7 +157,7 @@ export class QueryService {
           isEmpty = false;
           yield { kind: "series", statementId, series };
         }
-        messages.push(...retentionNotes(statement, this.#stateOf(request)));
+        messages.push(...retentionWarnings(statement, this.#stateOf(request)));
       } catch (thrown) {
         error = clientErrorOf(thrown);
         hasFailed = true;
@@ -184,38 +188,41 @@ export class QueryService {
     if (statement.kind === "explain") return yield* this.#selects.explain(statement, run);
     if (statement.kind === "kill query") return this.registry.kill(statement.id);
     const { shard, models, access, runContinuous } = this.#options;
-    if (isManaging(statement)) {
-      const answer = await manageAccess(statement, { ...access, database: request.database });
-      await noteManaged(statement, access, request.asker);
+    if (isAccessStatement(statement)) {
+      const answer = await executeAccessStatement(statement, {
+        ...access,
+        database: request.database,
+      });
+      await auditAccessStatement(statement, access, request.asker);
       if (answer !== undefined) yield answer;
       return;
     }
     if (statement.kind === "run continuous query" && runContinuous !== undefined) {
       return runContinuous(statement);
     }
-    if (isDefining(statement)) {
+    if (isDdlStatement(statement)) {
       const { database, asker } = request;
-      if (waitsForChanges(statement)) await this.#finishChange(statement, run);
+      if (waitsForMeasurementChange(statement)) await this.#finishChange(statement, run);
       await shard.execute((tx) => {
         if (statement.kind.startsWith("drop ")) tx.useReserve();
         const { now } = this.#stateOf(request);
         const place = { models, database, user: asker?.user, now, record: shard.nextIndex };
-        define(tx, statement, place);
+        executeDdl(tx, statement, place);
       });
       this.#options.onDefined?.(statement.kind);
-      if (waitsForChanges(statement)) await this.#finishChange(statement, run);
-      if (concernsNames(statement)) this.#selects.addDefinitionWarnings(statement, run);
+      if (waitsForMeasurementChange(statement)) await this.#finishChange(statement, run);
+      if (mayBreakContinuousQueries(statement)) this.#selects.addDefinitionWarnings(statement, run);
       return;
     }
-    if (statement.kind === "delete" && deletesPoints(statement, this.#stateOf(request))) {
+    if (statement.kind === "delete" && isPartialSeriesDelete(statement, this.#stateOf(request))) {
       return await deletePoints(statement, this.#stateOf(request));
     }
     if (statement.kind === "drop shard") {
       return await dropShard(statement.id, this.#options);
     }
-    if (isRemoving(statement)) {
+    if (isSeriesRemoval(statement)) {
       const { signal } = query;
-      return await remove(statement, this.#stateOf(request), {
+      return await executeSeriesRemoval(statement, this.#stateOf(request), {
         shard,
         signal,
         run: (steps) => this.#inTimeSlices(steps, run),
@@ -228,13 +235,13 @@ export class QueryService {
    * Waits for the measurement's pending change. If the query is aborted, the change continues in
    * the background.
    */
-  async #finishChange(statement: Defining, { request, query }: StatementRun): Promise<void> {
+  async #finishChange(statement: DdlStatement, { request, query }: StatementRun): Promise<void> {
     if (statement.kind !== "alter measurement") return;
     const { catalog } = this.#options.models;
     const database = catalog.database(statement.database || request.database);
     const measurement = database && catalog.measurement(database, statement.name);
     if (measurement?.pending === undefined) return;
-    await unlessAborted(finishChange(measurement, this.#options), query.signal);
+    await unlessAborted(finishMeasurementChange(measurement, this.#options), query.signal);
   }
 
   /** Runs steps to completion, yielding after each time slice. Throws if the query is aborted. */
@@ -256,20 +263,20 @@ export class QueryService {
   ): AsyncGenerator<ResultSeries, void, undefined> {
     const { clock, shard, models } = this.#options;
     const snapshot = shard.snapshot();
-    const waits = new StepWaits();
+    const waits = new StepAwaiter();
     let views: Promise<PointViews> | undefined;
     try {
-      const state: ShowState = {
+      const state: ShowContext = {
         ...this.#stateOf(request),
         view: snapshot,
         views: () => (views ??= models.points.views(statementPace({ query, pause }, clock))),
         wait: (answer) => waits.wait(answer),
       };
-      const steps = show(statement, {
+      const steps = executeShow(statement, {
         ...this.#options,
         state,
         registry: this.registry,
-        asker: request.asker ?? localAsker,
+        asker: request.asker ?? localQueryCaller,
       });
       let since = clock.monotonic();
       for (const step of steps) {
@@ -286,7 +293,7 @@ export class QueryService {
     }
   }
 
-  #stateOf({ database }: QueryRequest): SeriesState {
+  #stateOf({ database }: QueryRequest): SeriesStatementContext {
     const { models, shard, clock } = this.#options;
     return { models, view: shard.tip, database, now: BigInt(clock.now()) * 1_000_000n };
   }

@@ -12,26 +12,26 @@ import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { subtractIds } from "../../../models/series/index/series-ids.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { matchInSteps, mentionsTime } from "../state/match-series.ts";
+import { matchSeriesInSteps, mentionsTime } from "../state/match-series.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import { measurementsOf } from "../state/series-state.ts";
-import type { SeriesState } from "../state/series-state.ts";
+import type { SeriesStatementContext } from "../state/series-state.ts";
 import type { Steps } from "../state/steps.ts";
-import { namesField } from "./delete-points.ts";
+import { mentionsField } from "./delete-points.ts";
 
 /** The number of series that one operation removes from the index. */
 const SERIES_PER_OPERATION = 4096;
 
 type RemovingKind = "delete" | "drop series" | "drop measurement";
-export type Removing = StatementOf<RemovingKind>;
+export type SeriesRemovalStatement = StatementOf<RemovingKind>;
 
-export function isRemoving(statement: Statement): statement is Removing {
+export function isSeriesRemoval(statement: Statement): statement is SeriesRemovalStatement {
   const { kind } = statement;
   return kind === "delete" || kind === "drop series" || kind === "drop measurement";
 }
 
 /** The shard, cancellation and scheduling that a long removal needs. */
-export interface RemoveContext {
+export interface SeriesRemovalContext {
   readonly shard: Shard;
   /** The signal that aborts the statement. */
   readonly signal: CancelSignal;
@@ -40,10 +40,10 @@ export interface RemoveContext {
 }
 
 /** Executes a statement, and resolves when it is durable. */
-export async function remove(
-  statement: Removing,
-  state: SeriesState,
-  context: RemoveContext,
+export async function executeSeriesRemoval(
+  statement: SeriesRemovalStatement,
+  state: SeriesStatementContext,
+  context: SeriesRemovalContext,
 ): Promise<void> {
   const { models } = state;
   const database = models.catalog.database(state.database);
@@ -77,17 +77,17 @@ export async function remove(
 async function seriesToRemove(
   condition: Expression | undefined,
   measurement: Measurement,
-  { shard, models, run }: RemoveContext & { readonly models: SeriesModels },
+  { shard, models, run }: SeriesRemovalContext & { readonly models: SeriesModels },
 ): Promise<SeriesIds> {
   const view = shard.snapshot();
   try {
-    return await run(matchInSteps(condition, { index: models.index, view, measurement }));
+    return await run(matchSeriesInSteps(condition, { index: models.index, view, measurement }));
   } finally {
     view.release();
   }
 }
 
-interface Place {
+interface MeasurementInDatabase {
   readonly measurement: Measurement;
   readonly database: SeriesDatabase;
 }
@@ -97,8 +97,8 @@ interface Place {
  */
 async function removeSeries(
   seriesIds: SeriesIds,
-  { measurement, database }: Place,
-  { models, shard, signal }: RemoveContext & { readonly models: SeriesModels },
+  { measurement, database }: MeasurementInDatabase,
+  { models, shard, signal }: SeriesRemovalContext & { readonly models: SeriesModels },
 ): Promise<void> {
   const { catalog, index } = models;
   const what = { seriesIds, policyIds: database.policies.map(({ id }) => id) };
@@ -132,14 +132,14 @@ async function removeSeries(
 
 /** Rejects a condition on fields with the message of InfluxDB 1.x, which begins with a shard id. */
 function refuseFields(condition: Expression | undefined, measurement: Measurement): void {
-  if (condition === undefined || !namesField(condition, measurement)) return;
+  if (condition === undefined || !mentionsField(condition, measurement)) return;
   const message = "shard 1: fields not supported in WHERE clause during deletion";
   throw seriesError("INVALID_ARGUMENT", message);
 }
 
 function dropMeasurement(
   tx: Transaction,
-  { measurement, database }: Place,
+  { measurement, database }: MeasurementInDatabase,
   { catalog, index, points }: SeriesModels,
 ): void {
   const seriesIds = index.seriesOf(tx, measurement.id);

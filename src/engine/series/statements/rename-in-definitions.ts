@@ -9,17 +9,17 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 
 /** The qualified name of a measurement. `name` is "" for a reference to a database alone. */
-interface Place {
+interface QualifiedName {
   readonly database: string;
   readonly name: string;
 }
 
-export type Rename = (place: Place) => Place;
+export type QualifiedNameMapper = (place: QualifiedName) => QualifiedName;
 
 export function renameInDefinitions(
   tx: Transaction,
   { continuousQueries, bindings }: SeriesModels,
-  rename: Rename,
+  rename: QualifiedNameMapper,
 ): void {
   for (const query of continuousQueries.list()) {
     const text = renamedText(query.content.text, rename);
@@ -33,7 +33,7 @@ export function renameInDefinitions(
   }
 }
 
-function renamedText(text: string, rename: Rename): string {
+function renamedText(text: string, rename: QualifiedNameMapper): string {
   const [statement] = parseQuery(text);
   switch (statement?.kind) {
     case "create continuous query": {
@@ -51,7 +51,7 @@ function renamedText(text: string, rename: Rename): string {
   }
 }
 
-function renamedSelect(select: SelectStatement, rename: Rename): SelectStatement {
+function renamedSelect(select: SelectStatement, rename: QualifiedNameMapper): SelectStatement {
   const { into } = select;
   const sources = select.sources.map((source) => renamedSource(source, rename));
   if (into === undefined) return { ...select, sources };
@@ -62,7 +62,7 @@ function renamedSelect(select: SelectStatement, rename: Rename): SelectStatement
   return { ...select, into: { ...into, database: target.database, name }, sources };
 }
 
-function renamedSource(source: Source, rename: Rename): Source {
+function renamedSource(source: Source, rename: QualifiedNameMapper): Source {
   switch (source.kind) {
     case "measurement":
       return { ...source, ...rename({ database: source.database, name: source.name }) };
@@ -79,7 +79,7 @@ function renamedSource(source: Source, rename: Rename): Source {
  * Renames one side of a join. The old name becomes its alias, because the join's fields are
  * qualified with that name.
  */
-function renamedSide(side: Source, rename: Rename): Source {
+function renamedSide(side: Source, rename: QualifiedNameMapper): Source {
   const renamed = renamedSource(side, rename);
   if (side.kind !== "measurement" || renamed.kind !== "measurement") return renamed;
   const isSame = renamed.name === side.name || side.alias !== "";

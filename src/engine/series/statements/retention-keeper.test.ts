@@ -2,12 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import type { QueryFixture } from "../../../../test/support/query-fixture.ts";
-import { RETENTION_CHECK_MS, RETENTION_SOON_MS, RetentionKeeper } from "./retention-keeper.ts";
+import {
+  RETENTION_CHECK_MS,
+  RETENTION_FIRST_CHECK_MS,
+  RetentionEnforcer,
+} from "./retention-keeper.ts";
 
 const HOUR_MS = 3_600_000;
 
 interface Kept extends QueryFixture {
-  readonly keeper: RetentionKeeper;
+  readonly keeper: RetentionEnforcer;
   /** Moves the clock and waits for the checks that fell due. */
   pass(ms: number): Promise<void>;
   /** Returns the results of SHOW SERIES and SHOW MEASUREMENTS, and the number of shards. */
@@ -19,7 +23,7 @@ async function openKept(): Promise<Kept> {
   const fixture = await openQueryFixture();
   const { shard, clock, models, ask } = fixture;
   await ask("CREATE RETENTION POLICY short ON db DURATION 2h REPLICATION 1 DEFAULT");
-  const keeper = new RetentionKeeper({ shard, clock, models, warn: (text) => assert.fail(text) });
+  const keeper = new RetentionEnforcer({ shard, clock, models, warn: (text) => assert.fail(text) });
   const pass = async (ms: number): Promise<void> => {
     await clock.advance(ms);
     await keeper.check();
@@ -32,7 +36,7 @@ async function openKept(): Promise<Kept> {
   return { ...fixture, keeper, pass, known };
 }
 
-test("RetentionKeeper drops windows that expired, and series without points", async (t) => {
+test("RetentionEnforcer drops windows that expired, and series without points", async (t) => {
   const { clock, write, ask, pass, known, keeper, queries } = await openKept();
   t.after(() => keeper.close());
   const hour = Math.floor(clock.now() / HOUR_MS);
@@ -54,7 +58,7 @@ test("RetentionKeeper drops windows that expired, and series without points", as
   queries.close();
 });
 
-test("RetentionKeeper checks soon after it starts and by itself every half hour", async (t) => {
+test("RetentionEnforcer checks soon after it starts and by itself every half hour", async (t) => {
   const { clock, write, known, keeper: first, shard, ask, models } = await openKept();
   await write(`m v=1 ${clock.now()}000000`);
   await ask("ALTER RETENTION POLICY short ON db DURATION 6h");
@@ -63,9 +67,9 @@ test("RetentionKeeper checks soon after it starts and by itself every half hour"
   assert.match(await known(), / 1$/);
   await first.close();
   await clock.advance(4 * HOUR_MS);
-  const keeper = new RetentionKeeper({ shard, clock, models, warn: (text) => assert.fail(text) });
+  const keeper = new RetentionEnforcer({ shard, clock, models, warn: (text) => assert.fail(text) });
   t.after(() => keeper.close());
-  await clock.advance(RETENTION_SOON_MS);
+  await clock.advance(RETENTION_FIRST_CHECK_MS);
   await keeper.idle();
   await shard.flush();
   assert.match(await known(), / 0$/);
@@ -75,7 +79,7 @@ test("RetentionKeeper checks soon after it starts and by itself every half hour"
   assert.match(await known(), / 0$/);
 });
 
-test("RetentionKeeper keeps what a shorter policy would delete for a day", async (t) => {
+test("RetentionEnforcer keeps what a shorter policy would delete for a day", async (t) => {
   const { clock, write, known, keeper, ask, pass } = await openKept();
   t.after(() => keeper.close());
   await ask("ALTER RETENTION POLICY short ON db DURATION 30d");

@@ -12,39 +12,39 @@ import { HOUR_NS_BIG, MS_NS } from "../../../models/series/catalog/series-time.t
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { SerialQueue } from "../../common/in-order.ts";
-import { dropWindow, policyNow } from "./drop-window.ts";
-import type { DoomedWindow } from "./drop-window.ts";
+import { dropWindow, currentPolicyOf } from "./drop-window.ts";
+import type { WindowToDrop } from "./drop-window.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { finishChange, unfinishedMeasurements } from "./pending-changes.ts";
+import { finishMeasurementChange, measurementsWithPendingChanges } from "./pending-changes.ts";
 
 /**
  * The interval between checks. After startup or a policy change, the shorter delay below applies.
  */
 export const RETENTION_CHECK_MS = 30 * 60_000;
-export const RETENTION_SOON_MS = 1000;
+export const RETENTION_FIRST_CHECK_MS = 1000;
 
-export interface RetentionKeeperOptions {
+export interface RetentionEnforcerOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly models: SeriesModels;
   readonly warn: (message: string) => void;
 }
 
-export class RetentionKeeper {
-  readonly #options: RetentionKeeperOptions;
+export class RetentionEnforcer {
+  readonly #options: RetentionEnforcerOptions;
   #timer: Timer | undefined;
   readonly #queue = new SerialQueue();
   #isClosed = false;
 
   /** Schedules the first check. */
-  constructor(options: RetentionKeeperOptions) {
+  constructor(options: RetentionEnforcerOptions) {
     this.#options = options;
-    this.#arm(RETENTION_SOON_MS);
+    this.#arm(RETENTION_FIRST_CHECK_MS);
   }
 
   /** Schedules an early check. Must be called when a policy is created or changed. */
   changed(): void {
-    this.#arm(RETENTION_SOON_MS);
+    this.#arm(RETENTION_FIRST_CHECK_MS);
   }
 
   /** Drops all expired windows, and resolves when that is durable. */
@@ -66,7 +66,8 @@ export class RetentionKeeper {
   #arm(delayMs: number): void {
     this.#timer?.cancel();
     if (this.#isClosed) return;
-    if (!this.#hasLimits() && unfinishedMeasurements(this.#options.models).length === 0) return;
+    if (!this.#hasLimits() && measurementsWithPendingChanges(this.#options.models).length === 0)
+      return;
     this.#timer = this.#options.clock.after(delayMs, () => {
       this.#arm(RETENTION_CHECK_MS);
       this.#continueChanges();
@@ -90,7 +91,7 @@ export class RetentionKeeper {
     if (expired.length > 0) await this.#options.models.points.seal();
     for (const each of expired) {
       if (this.#isClosed) return;
-      await this.#noteCut(each);
+      await this.#recordCutoff(each);
       await dropWindow(each, this.#options);
     }
   }
@@ -100,8 +101,8 @@ export class RetentionKeeper {
    * and stop with the shard.
    */
   #continueChanges(): void {
-    for (const measurement of unfinishedMeasurements(this.#options.models)) {
-      finishChange(measurement, this.#options).catch((error: unknown) => {
+    for (const measurement of measurementsWithPendingChanges(this.#options.models)) {
+      finishMeasurementChange(measurement, this.#options).catch((error: unknown) => {
         if (this.#isClosed) return;
         const { message } = toCronosError(error);
         this.#options.warn(`ALTER MEASUREMENT ${measurement.name} is not finished: ${message}`);
@@ -113,19 +114,19 @@ export class RetentionKeeper {
    * Records the retention cutoff before any point is deleted. Without it, extending the policy
    * later would let continuous queries recompute totals from incomplete data.
    */
-  #noteCut(window: DoomedWindow): Promise<void> {
+  #recordCutoff(window: WindowToDrop): Promise<void> {
     const { shard, models } = this.#options;
     return shard.execute((tx) => {
       tx.useReserve();
-      const policy = policyNow(window, this.#options);
+      const policy = currentPolicyOf(window, this.#options);
       if (policy === undefined || !window.isDoomed(policy)) return;
       models.catalog.noteCut(tx, policy.id, endOf(policy, window.at.startHour));
     });
   }
 
-  async #expired(): Promise<DoomedWindow[]> {
+  async #expired(): Promise<WindowToDrop[]> {
     const { catalog, points } = this.#options.models;
-    const expired: DoomedWindow[] = [];
+    const expired: WindowToDrop[] = [];
     for (const database of catalog.databases) {
       for (const policy of database.policies) {
         if (policy.duration === 0n) continue;

@@ -12,16 +12,16 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { QueryLimits } from "../../common/settings.ts";
-import type { Defining } from "./define.ts";
+import type { DdlStatement } from "./define.ts";
 import { explainLines } from "../show/explain.ts";
-import { writeInto, writtenTable } from "../results/into.ts";
+import { writeSelectInto, selectIntoResult } from "../results/into.ts";
 import type { WriteLines } from "../results/into.ts";
 import { ReadCounters } from "../results/read-counters.ts";
 import type { ResultSeries } from "../results/query-result.ts";
-import { table } from "../results/query-result.ts";
-import { warnOfNames } from "./warn-of-names.ts";
+import { resultTable } from "../results/query-result.ts";
+import { continuousQueryWarnings } from "./warn-of-names.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import { openToSelect, storedData } from "../state/open-to-select.ts";
+import { openSelectSnapshot, openLocalSelectData } from "../state/open-to-select.ts";
 import { TagCache } from "../state/stored-select-data.ts";
 import type { StoredSelectData } from "../state/stored-select-data.ts";
 import { statementPace } from "./statement-run.ts";
@@ -72,7 +72,7 @@ export class SelectStatementRunner {
   ): AsyncGenerator<ResultSeries, void, undefined> {
     if (!isAnalyze) {
       const lines = await this.#plan(select, run);
-      yield table(
+      yield resultTable(
         ["QUERY PLAN"],
         lines.map((line) => [line]),
       );
@@ -105,7 +105,7 @@ export class SelectStatementRunner {
       `        ├── series: ${series}`,
       `        └── rows: ${rows}`,
     ];
-    yield table(
+    yield resultTable(
       ["EXPLAIN ANALYZE"],
       lines.map((line) => [line]),
     );
@@ -115,11 +115,11 @@ export class SelectStatementRunner {
    * Warns about unknown names in continuous queries. They are not errors, because their data may be
    * written later.
    */
-  addDefinitionWarnings(statement: Defining, run: StatementRun): void {
+  addDefinitionWarnings(statement: DdlStatement, run: StatementRun): void {
     const { shard, models } = this.#options;
-    const data = storedData({ shard, models, tags: this.#tags });
+    const data = openLocalSelectData({ shard, models, tags: this.#tags });
     try {
-      for (const text of warnOfNames(statement, models, this.#contextOf(run, data))) {
+      for (const text of continuousQueryWarnings(statement, models, this.#contextOf(run, data))) {
         run.messages.push({ level: "warning", text });
       }
     } finally {
@@ -136,9 +136,9 @@ export class SelectStatementRunner {
     this.#options.models.catalog.needDatabase(database);
     const chunks = this.#chunks(statement, run);
     const target = { ...statement, into: { ...into, database } };
-    const { count, message } = await writeInto(chunks, target, this.#options.write);
+    const { count, message } = await writeSelectInto(chunks, target, this.#options.write);
     if (message !== undefined) throw new CronosError("INVALID_ARGUMENT", message);
-    yield writtenTable(count);
+    yield selectIntoResult(count);
   }
 
   /** Yields the result of a SELECT. Fails after more than `rowsMax` rows, unless that is 0. */
@@ -148,7 +148,7 @@ export class SelectStatementRunner {
     { counters, rowsMax = 0 }: { readonly counters?: ReadCounters; readonly rowsMax?: number } = {},
   ): AsyncGenerator<SeriesChunk, void, undefined> {
     const { shard, models } = this.#options;
-    const opening = openToSelect(
+    const opening = openSelectSnapshot(
       { shard, models, tags: this.#tags },
       statementPace(run, this.#options.clock),
     );
@@ -178,7 +178,7 @@ export class SelectStatementRunner {
     const views = await models.points.views(statementPace(run, this.#options.clock));
     let data: StoredSelectData | undefined;
     try {
-      data = storedData({ shard, models, tags: this.#tags });
+      data = openLocalSelectData({ shard, models, tags: this.#tags });
       const policies = models.catalog.databases.flatMap((database) => database.policies);
       const windowHours = (policyId: number): number =>
         must(policies.find(({ id }) => id === policyId)).windowHours;

@@ -12,10 +12,10 @@ import type { ApiKeyInfo, NewApiKey } from "../access/series-keys.ts";
 import type { Point } from "../results/point-lines.ts";
 import { encodedPoints, linesOfPoints } from "../results/point-lines.ts";
 import type { QueryEvent, ResultSeries } from "../results/query-result.ts";
-import { RowReader, collectedSeries, rowsOf } from "../results/series-rows.ts";
+import { RowReader, collectResultSeries, streamResultRows } from "../results/series-rows.ts";
 import type { SeriesResult, SeriesRow, SeriesTimes } from "../results/series-rows.ts";
 import type { StreamRequest } from "../standing/series-streams.ts";
-import type { SeriesWriteService, WriteLines } from "../results/write-service.ts";
+import type { SeriesWriteService, LineWriteRequest } from "../results/write-service.ts";
 
 /** How points are written. */
 export interface SeriesWriteOptions {
@@ -144,7 +144,7 @@ export interface SeriesScope {
 /** The outcome of a write. */
 export type WriteOutcome = Pick<WriteReport, "message" | "stored" | "dropped" | "unreadable">;
 
-export interface SourceQuery {
+export interface SeriesSourceQuery {
   readonly text: string;
   readonly params: Readonly<Record<string, SeriesParameter>>;
   readonly database: string;
@@ -152,9 +152,9 @@ export interface SourceQuery {
   readonly policy: string;
 }
 
-export type SourceStream = SourceQuery & Pick<StreamRequest, "token">;
+export type SeriesSourceStreamRequest = SeriesSourceQuery & Pick<StreamRequest, "token">;
 
-export type SourceItem =
+export type SeriesSourceStreamItem =
   | { readonly kind: "rows"; readonly chunk: ResultSeries; readonly token: string }
   | { readonly kind: "gap"; readonly token: string };
 
@@ -164,37 +164,42 @@ export interface SeriesSource {
    * Writes lines. If they are still being encoded, `request` is a promise, and the write already
    * counts as started.
    */
-  write(request: WriteLines | Promise<WriteLines>): Promise<WriteOutcome>;
-  query(request: SourceQuery, signal?: AbortSignal): AsyncIterable<QueryEvent>;
+  write(request: LineWriteRequest | Promise<LineWriteRequest>): Promise<WriteOutcome>;
+  query(request: SeriesSourceQuery, signal?: AbortSignal): AsyncIterable<QueryEvent>;
   /** Resolves when the stream is open and will see all later writes. */
-  stream(request: SourceStream): Promise<AsyncIterableIterator<SourceItem, undefined>>;
+  stream(
+    request: SeriesSourceStreamRequest,
+  ): Promise<AsyncIterableIterator<SeriesSourceStreamItem, undefined>>;
 }
 
 export function seriesApi(source: SeriesSource, database: string): SeriesApi {
-  const asked = (text: string, { params = {}, policy = "" }: SeriesQueryOptions): SourceQuery => {
+  const asked = (
+    text: string,
+    { params = {}, policy = "" }: SeriesQueryOptions,
+  ): SeriesSourceQuery => {
     return { text, params, database, policy };
   };
   const run: RunStatement = async (statement) => {
     const request = asked(printStatement(statement), {});
-    const results = await collectedSeries<SeriesRow>(source.query(request));
+    const results = await collectResultSeries<SeriesRow>(source.query(request));
     return results.flatMap(({ rows }) => rows);
   };
   return {
     write: async (input, options) => {
       const isGiven = isBytes(input) || typeof input === "string";
       const request = isGiven
-        ? requestOf(database, input, options)
+        ? lineWriteRequestOf(database, input, options)
         : encodedPoints(input).then((lines) => {
-            return requestOf(database, lines, { ...options, precision: "n" });
+            return lineWriteRequestOf(database, lines, { ...options, precision: "n" });
           });
-      refuseDropped(await source.write(request));
+      throwIfPointsRejected(await source.write(request));
     },
     query: (text, options = {}) => {
       const events = source.query(asked(text, options), options.signal);
-      return collectedSeries(events, options.times);
+      return collectResultSeries(events, options.times);
     },
     rows: (text, options = {}) => {
-      return rowsOf(source.query(asked(text, options), options.signal), options.times);
+      return streamResultRows(source.query(asked(text, options), options.signal), options.times);
     },
     stream: async <Row>(text: string, { token, ...options }: SeriesStreamOptions = {}) => {
       const resumed = token === undefined ? {} : { token };
@@ -238,7 +243,7 @@ function keysApi(run: RunStatement, database: string): SeriesKeysApi {
 }
 
 function streamedRows<Row>(
-  items: AsyncIterableIterator<SourceItem, undefined>,
+  items: AsyncIterableIterator<SeriesSourceStreamItem, undefined>,
   times: SeriesTimes | undefined,
 ): AsyncIterableIterator<StreamedRows<Row>, undefined> {
   const reader = new RowReader<Row>(times);
@@ -271,23 +276,28 @@ export function seriesScope(
 ): SeriesScope {
   return {
     write: (input, options) => {
-      const request = requestOf(database, input, options);
-      tx.savepoint(() => refuseDropped(service.writeIn(tx, request)));
+      const request = lineWriteRequestOf(database, input, options);
+      tx.savepoint(() => throwIfPointsRejected(service.writeIn(tx, request)));
     },
   };
 }
 
-export function requestOf(
+export function lineWriteRequestOf(
   database: string,
   input: SeriesInput,
   options: SeriesWriteOptions = {},
-): WriteLines {
+): LineWriteRequest {
   if (isBytes(input)) return { database, ...options, lines: input };
   if (typeof input === "string") return { database, ...options, lines: Buffer.from(input) };
   return { database, ...options, precision: "n", lines: Buffer.from(linesOfPoints(input)) };
 }
 
-export function refuseDropped({ message, stored, dropped, unreadable }: WriteOutcome): void {
+export function throwIfPointsRejected({
+  message,
+  stored,
+  dropped,
+  unreadable,
+}: WriteOutcome): void {
   if (message === undefined) return;
   throw new CronosError("INVALID_ARGUMENT", message, { details: { stored, dropped, unreadable } });
 }

@@ -4,9 +4,9 @@ import type { Statement } from "../../../influxql/ast.ts";
 import type { HeldMemory } from "../../../influxql/held-memory.ts";
 import type { Pace } from "../../../influxql/select/plan/pacer.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import type { QueryAsker } from "../results/query-asker.ts";
+import type { QueryCaller } from "../results/query-asker.ts";
 import type { RunningQuery } from "../results/query-registry.ts";
-import type { Message } from "../results/query-result.ts";
+import type { StatementMessage } from "../results/query-result.ts";
 
 export interface QueryRequest {
   readonly statements: readonly Statement[];
@@ -27,7 +27,7 @@ export interface QueryRequest {
   /** A signal that is aborted when the client disconnects. */
   readonly signal?: CancelSignal;
   /** The caller. It defaults to this process, which has all permissions. */
-  readonly asker?: QueryAsker;
+  readonly asker?: QueryCaller;
 }
 
 export interface StatementRun {
@@ -37,7 +37,7 @@ export interface StatementRun {
   /** Yields to the event loop until the query's next time slice. */
   readonly pause: () => Promise<void>;
   readonly statementId: number;
-  readonly messages: Message[];
+  readonly messages: StatementMessage[];
 }
 
 /** Returns the hooks through which long work pauses and notices that its query was aborted. */

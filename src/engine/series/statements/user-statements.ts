@@ -4,11 +4,11 @@ import { printStatement } from "../../../influxql/print-statement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { AuditLog } from "../../auth/change-log.ts";
 import { toBinaryString } from "../../auth/binary.ts";
-import type { SeriesKeys } from "../access/series-keys.ts";
+import type { SeriesApiKeys } from "../access/series-keys.ts";
 import type { SeriesUsers } from "../access/series-users.ts";
-import type { QueryAsker } from "../results/query-asker.ts";
+import type { QueryCaller } from "../results/query-asker.ts";
 import type { ResultSeries } from "../results/query-result.ts";
-import { table } from "../results/query-result.ts";
+import { resultTable } from "../results/query-result.ts";
 
 const kinds = [
   "create user",
@@ -26,22 +26,22 @@ const kinds = [
 ] as const satisfies readonly Statement["kind"][];
 
 /** The statements that this file executes. */
-export type Managing = StatementOf<(typeof kinds)[number]>;
+export type AccessStatement = StatementOf<(typeof kinds)[number]>;
 
 const managingKinds: ReadonlySet<Statement["kind"]> = new Set(kinds);
 
-export function isManaging(statement: Statement): statement is Managing {
+export function isAccessStatement(statement: Statement): statement is AccessStatement {
   return managingKinds.has(statement.kind);
 }
 
-export interface ManagedAccess {
+export interface AccessStatementParts {
   readonly users: SeriesUsers;
-  readonly keys: SeriesKeys;
+  readonly keys: SeriesApiKeys;
   /** The audit log. If omitted, changes are not audited. */
   readonly changes?: AuditLog;
 }
 
-const operations: Partial<Readonly<Record<Managing["kind"], string>>> = {
+const operations: Partial<Readonly<Record<AccessStatement["kind"], string>>> = {
   "create user": "created the user",
   "drop user": "deleted the user",
   "set password": "changed the password",
@@ -54,10 +54,10 @@ const operations: Partial<Readonly<Record<Managing["kind"], string>>> = {
 };
 
 /** Records a change and its author in the audit log. printStatement() redacts passwords. */
-export async function noteManaged(
-  statement: Managing,
-  { changes }: ManagedAccess,
-  asker: QueryAsker | undefined,
+export async function auditAccessStatement(
+  statement: AccessStatement,
+  { changes }: AccessStatementParts,
+  asker: QueryCaller | undefined,
 ): Promise<void> {
   const operation = operations[statement.kind];
   if (operation === undefined || asker?.label === undefined) return;
@@ -69,9 +69,9 @@ export async function noteManaged(
  * Executes a statement, and resolves with its result when it is durable. `database` is the default
  * for SHOW API KEYS.
  */
-export async function manageAccess(
-  statement: Managing,
-  { users, keys, database }: ManagedAccess & { readonly database: string },
+export async function executeAccessStatement(
+  statement: AccessStatement,
+  { users, keys, database }: AccessStatementParts & { readonly database: string },
 ): Promise<ResultSeries | undefined> {
   switch (statement.kind) {
     case "create user":
@@ -99,38 +99,38 @@ export async function manageAccess(
       await keys.drop(statement.database, statement.name);
       return undefined;
     default:
-      return shown(statement, { users, keys, database });
+      return showAccess(statement, { users, keys, database });
   }
 }
 
 async function createKey(
   { name, database, access, pattern }: StatementOf<"create api key">,
-  keys: SeriesKeys,
+  keys: SeriesApiKeys,
 ): Promise<ResultSeries> {
   const limit = pattern === undefined ? {} : { pattern: pattern.source };
   const key = await keys.create({ name, database, access, ...limit });
-  return table(["name", "key"], [[name, key]]);
+  return resultTable(["name", "key"], [[name, key]]);
 }
 
-function shown(
+function showAccess(
   statement: StatementOf<"show users" | "show grants" | "show api keys">,
-  { users, keys, database }: ManagedAccess & { readonly database: string },
+  { users, keys, database }: AccessStatementParts & { readonly database: string },
 ): ResultSeries {
   switch (statement.kind) {
     case "show users":
-      return table(
+      return resultTable(
         ["user", "admin"],
         users.list().map(({ name, isAdmin }) => [name, isAdmin]),
       );
     case "show grants":
-      return table(["database", "privilege"], users.grants(statement.user));
+      return resultTable(["database", "privilege"], users.grants(statement.user));
     case "show api keys": {
       const name = statement.database === "" ? database : statement.database;
       if (name === "") throw seriesError("INVALID_ARGUMENT", "database name required");
       const rows = keys.list(name).map(({ name: key, access, pattern, created }) => {
         return [key, access, pattern ?? null, new Date(created).toISOString()];
       });
-      return table(["name", "privilege", "pattern", "created"], rows);
+      return resultTable(["name", "privilege", "pattern", "created"], rows);
     }
   }
 }

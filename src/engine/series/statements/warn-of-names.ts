@@ -7,17 +7,17 @@ import type { SelectContext } from "../../../influxql/result.ts";
 import { unknownName } from "../../../influxql/select/plan/warn-of-plan.ts";
 import { warnOfMistakes } from "../../../influxql/warn-of-mistakes.ts";
 import type { SeriesModels } from "../state/series-models.ts";
-import type { Defining } from "./define.ts";
+import type { DdlStatement } from "./define.ts";
 
 /** Returns true if the statement creates a continuous query, or renames or drops a field or tag. */
-export function concernsNames(statement: Defining): boolean {
+export function mayBreakContinuousQueries(statement: DdlStatement): boolean {
   if (statement.kind === "create continuous query") return true;
   return statement.kind === "alter measurement" && renamedFrom(statement) !== undefined;
 }
 
 /** Returns the warnings for a statement. `context` must reflect the state after the statement. */
-export function warnOfNames(
-  statement: Defining,
+export function continuousQueryWarnings(
+  statement: DdlStatement,
   { continuousQueries }: SeriesModels,
   context: SelectContext,
 ): string[] {
@@ -37,7 +37,7 @@ export function warnOfNames(
   });
 }
 
-function renamedFrom(statement: Defining): string | undefined {
+function renamedFrom(statement: DdlStatement): string | undefined {
   if (statement.kind !== "alter measurement") return undefined;
   const { change } = statement;
   if (change.kind === "drop field") return change.field;

@@ -7,8 +7,8 @@ import type {
 } from "../../../engine/series/results/query-result.ts";
 import type {
   SeriesParameter,
-  SourceItem,
-  SourceQuery,
+  SeriesSourceStreamItem,
+  SeriesSourceQuery,
 } from "../../../engine/series/statements/series-api.ts";
 import type { ColumnType } from "../../../influxql/column-type.ts";
 import { decodeData, encodeData, isList } from "./data-values.ts";
@@ -22,13 +22,18 @@ import type {
 } from "./series-types.ts";
 import { isErrorCode } from "./grpc-status.ts";
 
-export function queryMessage({ text, params, database, policy }: SourceQuery): QuerySeriesRequest {
+export function queryMessage({
+  text,
+  params,
+  database,
+  policy,
+}: SeriesSourceQuery): QuerySeriesRequest {
   const entries = Object.entries(params).map(([name, value]) => [name, encodeData(value)] as const);
   return { database, policy, text, parameters: Object.fromEntries(entries) };
 }
 
 /** Decodes a query. Throws INVALID_ARGUMENT for a parameter of an unsupported type. */
-export function queryOf(message: QuerySeriesRequest): SourceQuery {
+export function queryOf(message: QuerySeriesRequest): SeriesSourceQuery {
   const { database, policy, text, parameters } = message;
   const entries = Object.entries(parameters).map(([name, value]) => {
     return [name, parameterOf(name, decodeData(value))] as const;
@@ -73,12 +78,12 @@ export function eventOf({ statement: statementId, rows, end }: QuerySeriesPartMe
   };
 }
 
-export function itemMessage(item: SourceItem): StreamSeriesPartMessage {
+export function itemMessage(item: SeriesSourceStreamItem): StreamSeriesPartMessage {
   const { token } = item;
   return item.kind === "gap" ? { token, gap: true } : { token, rows: rowsMessage(item.chunk) };
 }
 
-export function itemOf({ token, rows }: StreamSeriesPartMessage): SourceItem {
+export function itemOf({ token, rows }: StreamSeriesPartMessage): SeriesSourceStreamItem {
   return rows === undefined ? { kind: "gap", token } : { kind: "rows", token, chunk: rowsOf(rows) };
 }
 

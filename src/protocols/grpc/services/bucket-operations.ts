@@ -1,6 +1,6 @@
 /** Validates and authorizes the BSON arguments of bucket calls (see document-source.ts). */
 import { checkDocument } from "../../../bson/read.ts";
-import type { ReadingCall } from "../../../engine/documents/library/document-source.ts";
+import type { BucketCursorCall } from "../../../engine/documents/library/document-source.ts";
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import {
   argumentsOfCall,
@@ -20,7 +20,7 @@ export function checkedArguments(given: Uint8Array | string): Buffer {
 /**
  * Throws PERMISSION_DENIED unless the caller may use every bucket that the query reads or writes.
  */
-export function gateRead(caller: OperationCaller, call: ReadingCall): void {
+export function gateRead(caller: OperationCaller, call: BucketCursorCall): void {
   const { bucket, operation } = call;
   authorizeOperation({ ...caller, bucket }, documentOperations[operation], argumentsOfCall(call));
 }

@@ -8,7 +8,7 @@ import { homeNamespace, permittedNamespaces } from "../../../engine/auth/namespa
 import type { ListDescendantNamespaces } from "../../../engine/auth/namespace-access.ts";
 import type { Account, Users } from "../../../engine/auth/users.ts";
 import type { DocumentSource } from "../../../engine/documents/library/document-source.ts";
-import { callNames } from "../../../engine/documents/library/run-call.ts";
+import { bucketCallNames } from "../../../engine/documents/library/run-call.ts";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
 import type { ListScope } from "../../../engine/keys/collections-api.ts";
 import type { KeyScanOptions } from "../../../engine/keys/keys-api.ts";
@@ -142,7 +142,7 @@ function served(prefix: string, table: OperationTable, apiOf: ApiOf): [string, D
 }
 
 /** The bucket operations. Each takes a bucket name and a BSON document (see document-source.ts). */
-const onBuckets = callNames.map((call): [string, DataOperation] => {
+const onBuckets = bucketCallNames.map((call): [string, DataOperation] => {
   const name = `bucket.${call}`;
   const operation = documentOperations[call];
   const run: DataOperation["run"] = async (caller, values) => {

@@ -3,7 +3,7 @@ import { Metadata } from "@grpc/grpc-js";
 import type { ServerWritableStream, UntypedServiceImplementation } from "@grpc/grpc-js";
 import type {
   DocumentSource,
-  ReadingCall,
+  BucketCursorCall,
 } from "../../../engine/documents/library/document-source.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { authorizeOperation } from "../../../engine/operations/gate.ts";
@@ -24,7 +24,7 @@ export function documentHandlers(
   engine: GrpcEngine & { readonly data: DataDatabase },
   live: LiveCalls,
 ): UntypedServiceImplementation {
-  const read = (operation: ReadingCall["operation"]) => (call: StreamCall) => {
+  const read = (operation: BucketCursorCall["operation"]) => (call: StreamCall) => {
     serveParts(call, live, () => documentParts(engine, call, operation));
   };
   return {
@@ -39,7 +39,7 @@ export function documentHandlers(
 async function* documentParts(
   engine: GrpcEngine & { readonly data: DataDatabase },
   call: StreamCall,
-  operation: ReadingCall["operation"],
+  operation: BucketCursorCall["operation"],
 ): AsyncGenerator<object, undefined> {
   const account = callerOf(engine, call);
   const namespace = namespaceOf(call.request, account);

@@ -12,7 +12,7 @@ import type {
 import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/series-access.ts";
 import { seriesCredentials } from "../../../engine/series/access/series-credentials.ts";
 import { iterateWhileAllowed } from "../../../engine/auth/while-allowed.ts";
-import { PIECE_ROWS } from "../../../engine/series/statements/local-series.ts";
+import { RESULT_CHUNK_ROWS } from "../../../engine/series/statements/local-series.ts";
 import type { SeriesServices } from "../../../engine/series/statements/local-series.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { admitIn } from "./call-limits.ts";
@@ -115,7 +115,7 @@ async function* queryParts(
     statements,
     signal,
     isReadOnly: false,
-    chunkRows: PIECE_ROWS,
+    chunkRows: RESULT_CHUNK_ROWS,
     asker: access.askerOf(caller, call.getPeer()),
   });
   for await (const event of events) yield eventMessage(event);

@@ -8,7 +8,7 @@
  */
 import type {
   Cell,
-  Message,
+  StatementMessage,
   QueryEvent,
   ResultSeries,
 } from "../../../engine/series/results/query-result.ts";
@@ -181,7 +181,7 @@ function endText({
   messages,
   error,
 }: {
-  readonly messages: readonly Message[];
+  readonly messages: readonly StatementMessage[];
   readonly error: string | undefined;
 }): string {
   const list = messages.map(({ level, text }) => {

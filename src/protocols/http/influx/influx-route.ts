@@ -9,7 +9,7 @@ import type { SeriesAccess, SeriesCaller } from "../../../engine/operations/seri
 import type { Limits } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
 import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
-import type { WriteLines } from "../../../engine/series/results/write-service.ts";
+import type { LineWriteRequest } from "../../../engine/series/results/write-service.ts";
 import type { WriteSender } from "../../../sharding/points/passed-writes.ts";
 import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -29,7 +29,7 @@ export interface InfluxBackend extends DropListener {
     "verify" | "authenticate" | "authorizeQuery" | "authorizeWrite" | "askerOf" | "onChange"
   >;
   readonly writes: {
-    write(request: WriteLines, sender: WriteSender): Promise<WriteOutcome>;
+    write(request: LineWriteRequest, sender: WriteSender): Promise<WriteOutcome>;
   };
   readonly queries: Pick<QueryService, "run" | "registry">;
   readonly requests: Pick<RequestTracker, "count" | "watch">;

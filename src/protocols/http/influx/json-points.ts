@@ -11,7 +11,11 @@ import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../base/errors.ts";
 import { plainJson } from "../../../base/plain-json.ts";
 import { plainBytes } from "../../../base/plain-text.ts";
-import { checkedName, fieldKey, valueText } from "../../../engine/series/results/point-lines.ts";
+import {
+  checkedName,
+  fieldKey,
+  formatPointValue,
+} from "../../../engine/series/results/point-lines.ts";
 import { seriesKey } from "../../../models/series/lines/series-key.ts";
 import type { LineSteps } from "./convert-lines.ts";
 import { jsonItems, jsonMembers, parseJsonPart } from "./json-parts.ts";
@@ -109,7 +113,7 @@ function rowFormat(name: string, columns: readonly string[], unit: bigint) {
       if (column === "time") time = ` ${timeOf(value, unit)}`;
       else if (column !== "sequence_number") {
         keys[at] ??= fieldKey(column);
-        fields += `${fields === "" ? " " : ","}${keys[at]}=${valueText(column, value)}`;
+        fields += `${fields === "" ? " " : ","}${keys[at]}=${formatPointValue(column, value)}`;
       }
     }
     if (fields === "") return undefined;

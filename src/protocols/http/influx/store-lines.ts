@@ -3,7 +3,7 @@
  * the lines.
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
-import type { WriteLines } from "../../../engine/series/results/write-service.ts";
+import type { LineWriteRequest } from "../../../engine/series/results/write-service.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { measurementOfEachLine } from "../../../models/series/lines/line-measurements.ts";
 import { eachInTurns } from "./convert-lines.ts";
@@ -12,7 +12,7 @@ import type { WriteOutcome } from "../../../models/series/lines/write-report.ts"
 
 /** Rejects with PERMISSION_DENIED, LIMIT_EXCEEDED, or an error of SeriesWriteService.write(). */
 export async function storeLines(
-  wanted: WriteLines,
+  wanted: LineWriteRequest,
   { caller, client, signal }: InfluxRequest,
   { writes, access, limits }: InfluxBackend,
 ): Promise<WriteOutcome> {
@@ -33,7 +33,7 @@ export async function storeLines(
 
 /** Works like storeLines(), but creates a missing database if the caller is an administrator. */
 export async function storeCreating(
-  wanted: WriteLines,
+  wanted: LineWriteRequest,
   request: InfluxRequest,
   backend: InfluxBackend,
 ): Promise<WriteOutcome> {

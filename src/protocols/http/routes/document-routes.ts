@@ -11,7 +11,7 @@ import type {
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
 import { firstDocument } from "../../../engine/documents/document-cursor.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { chargeBytes } from "../admit-request.ts";
 import { answerWith, plainJson } from "../documents/document-answer.ts";
@@ -229,7 +229,7 @@ function merge(
   const { bucket, filter } = change;
   return documents.atomically(context, bucket, (own) => {
     const first = firstDocument(documents.find(own, { bucket, filter, limit: 1 }));
-    return afterwards(first, (found) => {
+    return andThen(first, (found) => {
       if (found === undefined) return { document: undefined };
       const update = mergePatch(readDocument(found), fields);
       return documents.findAndModify(own, { ...change, update });

@@ -8,7 +8,7 @@ import { statisticsRule } from "../../../engine/auth/roles.ts";
 import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 import { placeOf, withAction } from "../access.ts";
 import type { Call, CommandRows, OperationCall } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
@@ -58,7 +58,7 @@ function aggregate(call: Call): MaybePromise<Answer> {
   const isStream = firstStage(request.pipeline)[0] === "$changeStream";
   const waitMs = isStream ? STREAM_WAIT_MS : undefined;
   const bucket = isStream || request.bucket === "" ? undefined : request.bucket;
-  return afterwards(source, (found) => {
+  return andThen(source, (found) => {
     return answerWithCursor(call, { ns, source: found, batchSize, waitMs, bucket });
   });
 }
@@ -70,11 +70,11 @@ function sourceOf(call: Call, request: AggregateRequest): MaybePromise<BatchSour
   const special = specialStages.get(name);
   if (special === undefined) {
     const { documents } = call.client.server;
-    return afterwards(documents.aggregate(call.context, request), (found) => {
+    return andThen(documents.aggregate(call.context, request), (found) => {
       return new FoundDocuments(found);
     });
   }
-  return afterwards(special(call, request.bucket, argument), (found) => {
+  return andThen(special(call, request.bucket, argument), (found) => {
     return furtherStages(call, found, request);
   });
 }

@@ -9,7 +9,7 @@ import type { Documents } from "../../../engine/documents/documents.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 import type { Call, CommandRows, OperationCall } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
 import { ListedDocuments } from "../cursors/batch-source.ts";
@@ -117,7 +117,7 @@ function runInsert(place: Place, statement: Statement): MaybePromise<Outcome> {
   const bypassValidation = args.flag("bypassDocumentValidation");
   const request = { bucket, documents: [fields.bytes("document")], bypassValidation, once };
   const result = documents.insert(context, { ...request, maxTimeMs: maxTimeIn(args) });
-  return afterwards(result, ({ failed, repeated }) => {
+  return andThen(result, ({ failed, repeated }) => {
     const [failure] = failed;
     if (failure !== undefined) throw failure.error;
     return { shown: { n: 1 }, counted: { nInserted: 1 }, isRepeated: repeated !== undefined };
@@ -145,7 +145,7 @@ function runUpdate(place: Place, statement: Statement): MaybePromise<Outcome> {
     maxTimeMs: maxTimeIn(args),
     once,
   });
-  return afterwards(result, ({ matched, modified, upsertedId, isRepeated }) => {
+  return andThen(result, ({ matched, modified, upsertedId, isRepeated }) => {
     const isNew = upsertedId !== undefined;
     const upserted = isNew ? documentOf({ _id: upsertedId }) : undefined;
     return {
@@ -169,7 +169,7 @@ function runDelete(place: Place, statement: Statement): MaybePromise<Outcome> {
     maxTimeMs: maxTimeIn(args),
     once,
   });
-  return afterwards(result, ({ deletedIds: { length }, isRepeated }) => {
+  return andThen(result, ({ deletedIds: { length }, isRepeated }) => {
     return { shown: { n: length }, counted: { nDeleted: length }, isRepeated };
   });
 }
@@ -191,7 +191,7 @@ function bulkWrite(call: Call): MaybePromise<Answer> {
       const statement = statements[idx] as Statement;
       const isMulti = statement.fields.flag("multi") === true;
       const once = statementOnce(call, idx, isMulti ? "multi=true" : undefined);
-      return afterwards(runStatement({ documents, context, args, once }, statement), (outcome) => {
+      return andThen(runStatement({ documents, context, args, once }, statement), (outcome) => {
         for (const [name, count] of Object.entries(outcome.counted)) {
           counts[name as keyof Counts] += count;
         }
@@ -201,7 +201,7 @@ function bulkWrite(call: Call): MaybePromise<Answer> {
       });
     },
   });
-  return afterwards(errors, (found) => {
+  return andThen(errors, (found) => {
     for (const error of found) {
       const { index: idx, ...rest } = Object.fromEntries(error);
       const nModified = statements[Number(idx)]?.kind === "update" ? 0 : undefined;

@@ -7,7 +7,7 @@ import type {
   IndexInfo,
   MaybePromise,
 } from "../../../engine/documents/documents-api.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { Call } from "../command.ts";
 import { Fields } from "../request/fields.ts";
@@ -29,7 +29,7 @@ export function changeIndex(
   const before = documents.listIndexes(context, bucket).find(({ name, key }) => {
     return name === index || (isDocument(index) && areEqual(key, index));
   });
-  return afterwards(documents.changeIndex(context, bucket, change), () => {
+  return andThen(documents.changeIndex(context, bucket, change), () => {
     return change.isDryRun ? new Map() : answerOf(change, before);
   });
 }

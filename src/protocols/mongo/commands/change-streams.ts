@@ -2,8 +2,8 @@
 import { isDocument, Timestamp } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
-import { isView } from "../../../engine/documents/view-definition.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
+import { notSupportedOnViewError } from "../../../engine/documents/view-definition.ts";
 import { fieldOf } from "../../../mql/mql-document.ts";
 import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
 import { timeOf } from "../cluster-time.ts";
@@ -48,7 +48,8 @@ export function openChangeStream(
     throw mqlError("InvalidOptions", `${text} 'admin' database, and with no collection name`);
   }
   const info = request.bucket === "" ? undefined : documents.findBucket(context, request.bucket);
-  if (info !== undefined && isViewInfo(info)) throw isView(`${args.database}.${request.bucket}`);
+  if (info !== undefined && isViewInfo(info))
+    throw notSupportedOnViewError(`${args.database}.${request.bucket}`);
   const shown = { ...shownDocuments(fields), hasImages: imagesOf(call) };
   const opened = documents.watchWithRecent(context, {
     bucket: request.bucket === "" ? undefined : request.bucket,
@@ -60,7 +61,7 @@ export function openChangeStream(
     showsDefinitions: shown.isExpanded,
   });
   const transform = (events: readonly BsonDocument[]) => transformed(call, events, request);
-  return afterwards(opened, (feed) => new ChangeStream({ feed, clock, shown, transform }));
+  return andThen(opened, (feed) => new ChangeStream({ feed, clock, shown, transform }));
 }
 
 /** Runs change events through the stages that follow $changeStream. */

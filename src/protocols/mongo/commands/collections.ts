@@ -10,7 +10,7 @@ import type {
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 import { onCollection, onDatabase } from "../access.ts";
 import { cappedOptions, changedLimits } from "../capped.ts";
 import { describeIdIndex, describeOptions } from "../describe-definitions.ts";
@@ -103,7 +103,7 @@ function create({ args, client, context }: Call): MaybePromise<Answer> {
   const { documents } = client.server;
   documents.createBucket(context, bucket, options);
   if (expiry === undefined || view !== undefined) return new Map();
-  return afterwards(documents.createIndexes(context, bucket, [expiry]), () => new Map());
+  return andThen(documents.createIndexes(context, bucket, [expiry]), () => new Map());
 }
 
 function drop({ args, client, context }: Call): BsonDocument {
@@ -170,7 +170,7 @@ function collMod(call: Call): MaybePromise<Answer> {
     throw mqlError("InvalidOptions", "dry run mode requires an valid index modification.");
   }
   const changed = change === undefined ? new Map() : changeIndex(call, bucket, change);
-  return afterwards(changed, (answer) => {
+  return andThen(changed, (answer) => {
     if (hasOptions || (change === undefined && !isViewInfo(info))) {
       documents.changeBucket(context, bucket, options);
     }

@@ -9,7 +9,7 @@ import type {
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { aggregateRequest } from "../request/aggregate-request.ts";
 import { wholeNumber } from "../request/answer.ts";
@@ -81,7 +81,7 @@ export function explained(
   const namespace = `${args.database}.${request.bucket}`;
   const filter = "filter" in request ? request.filter : undefined;
   const explanation = client.server.documents.explain(context, { ...request, isRun });
-  return afterwards(explanation, (found) =>
+  return andThen(explanation, (found) =>
     documentOf({
       explainVersion: "1",
       queryPlanner: documentOf({

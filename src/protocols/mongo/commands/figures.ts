@@ -3,11 +3,11 @@ import { Binary, documentOf, Double } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { validateCollectionAction } from "../../../engine/auth/roles.ts";
 import type { BucketStats, MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { afterwards, mapInOrder } from "../../../engine/documents/soon.ts";
+import { andThen, mapInOrder } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { cappedLimits } from "../../../models/documents/capped.ts";
 import type { BucketCheck } from "../../../models/documents/check-bucket.ts";
-import { isView } from "../../../engine/documents/view-definition.ts";
+import { notSupportedOnViewError } from "../../../engine/documents/view-definition.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { onCollection, onDatabase, placeOf, withAction } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
@@ -23,7 +23,7 @@ const idIndex = { name: "_id_", bytes: 0 };
 function statsOf({ client, context }: Call, bucket: string): MaybePromise<BucketStats> {
   const { documents } = client.server;
   if (documents.findBucket(context, bucket) === undefined) return nothing;
-  return afterwards(documents.stats(context, bucket), (stats) => {
+  return andThen(documents.stats(context, bucket), (stats) => {
     return { ...stats, indexes: [idIndex, ...stats.indexes] };
   });
 }
@@ -46,7 +46,8 @@ export async function collectionFigures(
   scale: number,
 ): Promise<BsonDocument> {
   const info = call.client.server.documents.findBucket(call.context, bucket);
-  if (info !== undefined && isViewInfo(info)) throw isView(`${call.args.database}.${bucket}`);
+  if (info !== undefined && isViewInfo(info))
+    throw notSupportedOnViewError(`${call.args.database}.${bucket}`);
   const { documents, bytes, indexes } = await statsOf(call, bucket);
   const limits = info && cappedLimits(info.options);
   const indexBytes = indexes.reduce((sum, index) => sum + index.bytes, 0);
@@ -136,12 +137,12 @@ function validate(call: Call): MaybePromise<BsonDocument> {
   if (info === undefined) {
     throw mqlError("NamespaceNotFound", `Collection '${ns}' does not exist to validate.`);
   }
-  if (isViewInfo(info)) throw isView(ns);
+  if (isViewInfo(info)) throw notSupportedOnViewError(ns);
   const skipped = client.server.documents
     .listIndexes(context, bucket)
     .filter(({ state }) => state !== "ready")
     .map(({ name, error = "it is being built" }) => `Index '${name}' was not checked: ${error}`);
-  return afterwards(client.server.documents.check(context, bucket, maxTimeIn(args)), (check) => {
+  return andThen(client.server.documents.check(context, bucket, maxTimeIn(args)), (check) => {
     const fields = checkFields(check, skipped);
     return new Map([["ns", ns], ["uuid", new Binary(4, info.uuid)], ...fields]);
   });

@@ -8,7 +8,7 @@ import type {
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 import { onCollection } from "../access.ts";
 import type { CommandRows } from "../command.ts";
 import { writeDocument } from "../request/answer.ts";
@@ -108,7 +108,7 @@ export const findAndModifyCommands: CommandRows = {
       const request = { ...requestOf(args), once: statementOnce(call, 0) };
       try {
         const result = client.server.documents.findAndModify(context, request);
-        const answer = afterwards(result, (found) => answerOf(request, found));
+        const answer = andThen(result, (found) => answerOf(request, found));
         if (!(answer instanceof Promise)) return answer;
         return answer.catch((error: unknown) => {
           throw named(error);

@@ -5,7 +5,7 @@
 import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type { AggregateRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 import type { Call } from "../command.ts";
 import { FoundDocuments, ListedDocuments } from "../cursors/batch-source.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
@@ -23,5 +23,5 @@ export function furtherStages(
   const pipeline = [new Map([["$documents", literal]]), ...rest];
   const { documents } = call.client.server;
   const result = documents.aggregate(call.context, { ...request, bucket: "", pipeline });
-  return afterwards(result, (cursor) => new FoundDocuments(cursor));
+  return andThen(result, (cursor) => new FoundDocuments(cursor));
 }

@@ -12,7 +12,7 @@ import { searchIndexOf } from "../../../models/documents/vector/vector-index.ts"
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../../mql/mql-error.ts";
 import { showValue } from "../../../mql/show-value.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 import { onCollection } from "../access.ts";
 import type { Call, CommandRows } from "../command.ts";
 import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
@@ -89,7 +89,7 @@ function createIndexes({ args, client, context }: Call): MaybePromise<Answer> {
   });
   const request = { bucket, indexes: requests, maxTimeMs: maxTimeIn(args) };
   const made = client.server.documents.createIndexesWithin(context, request);
-  return afterwards(made, ({ before, after, isNewBucket }) =>
+  return andThen(made, ({ before, after, isNewBucket }) =>
     documentOf({
       numIndexesBefore: before,
       numIndexesAfter: after,

@@ -12,7 +12,7 @@ import { encodeInSteps, isLargeValue } from "../../../mql/large-values.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { sortedInSteps } from "../../../mql/sorted-runs.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 import { cappedLimits } from "../../../models/documents/capped.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { onCollection } from "../access.ts";
@@ -53,7 +53,7 @@ async function tail({ client, context }: Call, request: FindRequest): Promise<Ba
   // Open the feed before the query, so that no insert is missed between the two.
   const feed = documents.watch(context, { bucket });
   const found = documents.find(context, { ...request, hint: new Map([["$natural", 1]]) });
-  return afterwards(
+  return andThen(
     found,
     (cursor) =>
       new TailingDocuments({
@@ -80,12 +80,12 @@ const find: CommandRow = {
     const ns = `${args.database}.${request.bucket}`;
     if (args.flag("tailable") === true) {
       const waitMs = args.flag("awaitData") === true ? AWAIT_MS : 0;
-      return afterwards(tail(call, request), (source) => {
+      return andThen(tail(call, request), (source) => {
         return answerWithCursor(call, { ns, source, batchSize, isSingleBatch, waitMs });
       });
     }
     const asked = batchSize === 0 ? { ...request, isLazy: true } : request;
-    return afterwards(client.server.documents.find(context, asked), (cursor) => {
+    return andThen(client.server.documents.find(context, asked), (cursor) => {
       const source = new FoundDocuments(cursor, request.limit);
       const { bucket } = request;
       return answerWithCursor(call, { ns, source, batchSize, isSingleBatch, bucket });
@@ -99,7 +99,7 @@ const count: CommandRow = {
   run({ args, context, client }) {
     const { documents } = client.server;
     const request = { ...countRequest(args), ...countedPart(args) };
-    return afterwards(documents.count(context, request), (n) => documentOf({ n: wholeNumber(n) }));
+    return andThen(documents.count(context, request), (n) => documentOf({ n: wholeNumber(n) }));
   },
 };
 
@@ -113,8 +113,8 @@ const distinct: CommandRow = {
     const request = { ...countRequest(args), path };
     const { documents, clock } = client.server;
     const found = documents.distinct(context, request);
-    const encoded = afterwards(found, (values) => soonDone(sortedArray(values), clock));
-    return afterwards(encoded, (bytes) => (writer: BsonWriter) => {
+    const encoded = andThen(found, (values) => soonDone(sortedArray(values), clock));
+    return andThen(encoded, (bytes) => (writer: BsonWriter) => {
       writer.rawField("values", { bytes, type: bsonTypes.array, at: 0, end: bytes.length });
       if (snapshotTime !== undefined) writer.field("atClusterTime", snapshotTime);
     });

@@ -8,7 +8,7 @@ import type {
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 import { onCollection } from "../access.ts";
 import type { Call, CommandRow, CommandRows } from "../command.ts";
 import type { Answer } from "../request/answer.ts";
@@ -53,7 +53,7 @@ const insert: CommandRow = {
       const errors = failed.map(({ index, error }) => statementError(index, error));
       return writeAnswer({ n: inserted, retriedStmtIds: repeated }, errors);
     };
-    return afterwards(result, answer);
+    return andThen(result, answer);
   },
 };
 
@@ -146,7 +146,7 @@ const update: CommandRow = {
       run: (index) => {
         const request = requests[index] as Omit<UpdateRequest, "bucket">;
         const once = statementOnce(call, index, request.isMulti ? "multi=true" : undefined);
-        return afterwards(documents.update(context, { bucket, ...request, once }), (result) => {
+        return andThen(documents.update(context, { bucket, ...request, once }), (result) => {
           const { matched, modified, upsertedId, isRepeated } = result;
           if (isRepeated === true) repeated.push(index);
           n += matched + (upsertedId === undefined ? 0 : 1);
@@ -155,7 +155,7 @@ const update: CommandRow = {
         });
       },
     });
-    return afterwards(errors, (found): Answer => {
+    return andThen(errors, (found): Answer => {
       const ids = upserted.length === 0 ? undefined : upserted;
       return writeAnswer({ n, upserted: ids, nModified, retriedStmtIds: listed(repeated) }, found);
     });
@@ -202,13 +202,13 @@ const remove: CommandRow = {
       run: (index) => {
         const request = requests[index] as Omit<DeleteRequest, "bucket">;
         const once = statementOnce(call, index, request.isMulti ? "limit=0" : undefined);
-        return afterwards(documents.delete(context, { bucket, ...request, once }), (result) => {
+        return andThen(documents.delete(context, { bucket, ...request, once }), (result) => {
           n += result.deletedIds.length;
           if (result.isRepeated === true) repeated.push(index);
         });
       },
     });
-    return afterwards(errors, (found): Answer => {
+    return andThen(errors, (found): Answer => {
       return writeAnswer({ n, retriedStmtIds: listed(repeated) }, found);
     });
   },
@@ -221,7 +221,7 @@ function quiet(command: CommandRow): CommandRow {
     run(call) {
       const answer = command.run(call);
       const isWanted = call.args.document("writeConcern")?.get("w") !== 0;
-      return isWanted ? answer : afterwards(answer, (): Answer => new Map());
+      return isWanted ? answer : andThen(answer, (): Answer => new Map());
     },
   };
 }

@@ -1,7 +1,7 @@
 /** Replies with the first batch of a result, and opens a cursor if more documents remain. */
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 import type { Call } from "../command.ts";
 import { cursorAnswer } from "../request/answer.ts";
 import type { Answer } from "../request/answer.ts";
@@ -53,7 +53,7 @@ export function answerWithCursor(call: Call, request: CursorRequest): MaybePromi
     if (mayStay && request.bucket !== undefined && call.transaction === undefined) {
       collection = readCollection(call.client.server.documents, call.context, request.bucket);
     }
-    const answer = afterwards(first, finish);
+    const answer = andThen(first, finish);
     if (answer instanceof Promise) {
       answer.catch(() => {
         if (!isKept) source.close();

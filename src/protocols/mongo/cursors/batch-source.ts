@@ -1,7 +1,7 @@
 /** The sources from which cursors read their batches of documents. */
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { DocumentCursor, MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 
 /** The maximum total size of the documents in one reply. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
@@ -52,7 +52,7 @@ export class FoundDocuments implements BatchSource {
     const isOpen = count === Number.POSITIVE_INFINITY && !this.#isFirst;
     const bytesMax = isOpen ? OPEN_BATCH_BYTES : BATCH_BYTES_MAX;
     this.#isFirst = false;
-    return afterwards(this.#cursor.next(count, bytesMax), (documents) => {
+    return andThen(this.#cursor.next(count, bytesMax), (documents) => {
       this.#left -= documents.length;
       // As in MongoDB, a full batch is not marked as the last unless it reaches the query's limit.
       const isLast = this.#left <= 0 || (documents.length < count && this.#cursor.isExhausted);

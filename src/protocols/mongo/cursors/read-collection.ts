@@ -4,7 +4,7 @@
  */
 import type { BucketInfo } from "../../../engine/documents/documents-api.ts";
 import type { Documents } from "../../../engine/documents/documents.ts";
-import { viewOf } from "../../../engine/documents/view-definition.ts";
+import { viewDefinitionOf } from "../../../engine/documents/view-definition.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 
@@ -20,7 +20,7 @@ export function readCollection(
   name: string,
 ): ReadCollection | undefined {
   const info = documents.findBucket(context, name);
-  const view = info && viewOf(info.options);
+  const view = info && viewDefinitionOf(info.options);
   return view === undefined ? info : readCollection(documents, context, view.viewOn);
 }
 

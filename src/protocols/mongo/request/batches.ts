@@ -3,7 +3,7 @@
  * go to.
  */
 import type { BsonDocument } from "../../../bson/types.ts";
-import { committedInSteps } from "../../../engine/documents/committed-in-steps.ts";
+import { finishSteppedWrite } from "../../../engine/documents/committed-in-steps.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { Call } from "../command.ts";
 import { runStatements } from "./statements.ts";
@@ -25,7 +25,7 @@ export function runBatch(call: Call, statements: Statements): MaybePromise<BsonD
   };
   const errors = batched(call, statements.count, () => runStatements({ ...statements, run }));
   if (!(errors instanceof Promise) || !wantsAcknowledgement(call)) return errors;
-  return committedInSteps(call.context, errors, () => current > 0);
+  return finishSteppedWrite(call.context, errors, () => current > 0);
 }
 
 function wantsAcknowledgement({ args }: Call): boolean {

@@ -3,7 +3,7 @@
  * This saves the client a request for an empty batch.
  */
 import type { DocumentCursor, MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 
 /** The maximum size of a batch. Only a batch with a single document may be larger. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
@@ -27,12 +27,12 @@ export class AheadCursor {
   next(count: number): MaybePromise<readonly Buffer[]> {
     if (this.#isClosed) return [];
     const held = this.#held;
-    return afterwards(this.#read(count + 1 - held.length), (more) => {
+    return andThen(this.#read(count + 1 - held.length), (more) => {
       const documents = [...held, ...more];
       this.#held = documents.slice(count);
       if (this.#held.length > 0) return documents.slice(0, count);
       // A short batch may have hit the size limit, so check whether more documents follow.
-      return afterwards(this.#read(1), (last) => {
+      return andThen(this.#read(1), (last) => {
         this.#held = last;
         if (last.length === 0) this.close();
         return documents;

@@ -14,7 +14,7 @@ import { isBson, newDocumentIn, writeIds } from "./document-forms.ts";
 import { indexRequestsIn } from "./index-schema.ts";
 import type { RequestedIndex } from "./index-schema.ts";
 import { documentsOf, findBucket, nameIn, openBucket } from "./open-bucket.ts";
-import { afterwards, atOnce } from "../../../engine/documents/soon.ts";
+import { andThen, expectSync } from "../../../engine/documents/soon.ts";
 
 /** The only shard id that the SHARDS option accepts, because the server places buckets itself. */
 const SHARD = 0;
@@ -80,7 +80,7 @@ export function create(client: RespClient, args: readonly Buffer[], reply: Reply
   }
   const define = (): void => {
     documents.createBucket(context, name, { collation });
-    if (indexes.length > 0) atOnce(documents.beginIndexes(context, name, indexes));
+    if (indexes.length > 0) expectSync(documents.beginIndexes(context, name, indexes));
   };
   inBucket(name, () => documents.creating(context, name, () => context.atomically(define)));
   reply.ok();
@@ -143,7 +143,7 @@ export function insert(
   findBucket(client, name);
   const documents = args.slice(2).map(newDocumentIn);
   const request = { bucket: name, documents, isAtomic: true };
-  return afterwards(
+  return andThen(
     inBucket(name, () => documentsOf(client).insert(client.session.context, request)),
     ({ ids }) => writeIds(reply, client.attributes, ids),
   );

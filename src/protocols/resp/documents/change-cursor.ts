@@ -5,7 +5,7 @@
 import { readField } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import {
-  committedInSteps,
+  finishSteppedWrite,
   PARTLY_APPLIED_NOTE,
 } from "../../../engine/documents/committed-in-steps.ts";
 import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
@@ -16,7 +16,7 @@ import type { Batch, BucketCursor } from "./bucket-cursors.ts";
 import { inBucket } from "./bucket-errors.ts";
 import { writeIds } from "./document-forms.ts";
 import { writeAdmission } from "../command-writes.ts";
-import { afterwards, atOnce } from "../../../engine/documents/soon.ts";
+import { andThen, expectSync } from "../../../engine/documents/soon.ts";
 import type { DocumentsCursorOptions } from "./find.ts";
 import { isReply, ReplyError } from "../reply-error.ts";
 import { portableError } from "../transaction-failure.ts";
@@ -59,13 +59,13 @@ export class ChangeCursor implements BucketCursor {
 
   next(): MaybePromise<Batch> {
     const { context, isAll } = this.#options;
-    if (!isAll) return afterwards(this.#change(), (ids) => this.#batch(ids));
+    if (!isAll) return andThen(this.#change(), (ids) => this.#batch(ids));
     const ids: BsonValue[] = [];
     if (!context.isAtomic) {
-      return committedInSteps(context, this.#changeAll(ids), () => ids.length > 0);
+      return finishSteppedWrite(context, this.#changeAll(ids), () => ids.length > 0);
     }
     context.atomically(() => {
-      do for (const id of atOnce(this.#change())) ids.push(id);
+      do for (const id of expectSync(this.#change())) ids.push(id);
       while (!this.#found.isExhausted);
     });
     return this.#batch(ids);
@@ -99,7 +99,7 @@ export class ChangeCursor implements BucketCursor {
     const isFirst = this.#isFirst;
     this.#isFirst = false;
     return inBucket(bucket, () => {
-      return afterwards(this.#found.next(limit), (documents) => {
+      return andThen(this.#found.next(limit), (documents) => {
         const insert = isFirst && documents.length === 0 ? onNone : undefined;
         if (documents.length === 0 && insert === undefined) return [];
         const run = insert ?? ((inner: CallContext) => change(inner, documents));

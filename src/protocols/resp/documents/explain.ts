@@ -17,7 +17,7 @@ import { findRequest, queryIn, textOf } from "./find.ts";
 import { bucketName, primaryIndex } from "./index-names.ts";
 import { openBucket } from "./open-bucket.ts";
 import { queryWords } from "./queries.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 
 const PLANNER_VERSION = 1;
 
@@ -32,7 +32,7 @@ export function explain(
   const { node } = compileFilter(asked.filter, { now: 0 });
   const { isAnalyzed: isRun, isCount } = options;
   const request = { ...findRequest(client, { bucket, asked, options }), isRun, isCount };
-  return afterwards(
+  return andThen(
     inBucket(bucket.name, () => bucket.documents.explain(bucket.context, request)),
     (explanation) => {
       const plan = new PlanFacts().of(explanation.winningPlan, node);

@@ -20,7 +20,7 @@ import type { BucketOptions, SortBy } from "./bucket-options.ts";
 import { filterOf } from "./bucket-filter.ts";
 import { documentIn, shown, writeDocument } from "./document-forms.ts";
 import type { OpenBucket } from "./open-bucket.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 
 /** The maximum length of a filter in the output of BUCKET.CURSORS. */
 const QUERY_LENGTH_MAX = 1_000;
@@ -148,7 +148,7 @@ export class DocumentsCursor implements BucketCursor {
   next(): MaybePromise<Batch> {
     const { limit, bucket } = this.#options;
     return inBucket(bucket, () => {
-      return afterwards(this.#found.next(limit), (documents) => this.#batch(documents));
+      return andThen(this.#found.next(limit), (documents) => this.#batch(documents));
     });
   }
 

@@ -2,7 +2,7 @@
 import { isArray, isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { IndexInfo, MaybePromise } from "../../../engine/documents/documents-api.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
 import { vectorIndexOf } from "../../../models/documents/vector/vector-index.ts";
 import type { RespClient } from "../command.ts";
@@ -76,7 +76,7 @@ function create(
   const indexes = indexRequestsIn(argumentAt(args, 1), collation);
   checkNew(documents.listIndexes(client.session.context, name), indexes);
   const begun = inBucket(name, () => documents.beginIndexes(client.session.context, name, indexes));
-  return afterwards(begun, () => reply.ok());
+  return andThen(begun, () => reply.ok());
 }
 
 function checkNew(known: readonly IndexInfo[], indexes: readonly RequestedIndex[]): void {
@@ -141,7 +141,7 @@ function describe(
   const bucket = openBucket(client, argumentAt(args, 0));
   const index = indexAt(client, bucket, args);
   const facts = index === undefined ? primary : factsOf(index);
-  return afterwards(bucket.documents.stats(bucket.context, bucket.name), ({ documents }) => {
+  return andThen(bucket.documents.stats(bucket.context, bucket.name), ({ documents }) => {
     reply.value({ ...facts, statistics: { cardinality: documents } });
   });
 }

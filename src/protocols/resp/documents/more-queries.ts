@@ -22,7 +22,7 @@ import type { Query } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { answerFirst } from "./queries.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 
 const everything: Query = { filter: new Map(), text: "{}" };
 
@@ -39,7 +39,7 @@ export function count(
   const options = bucketOptions(args, 2, ["COLLATION", "HINT", "SKIP", "TOTAL"]);
   const bucket = openBucket(client, argumentAt(args, 0));
   const request = findRequest(client, { bucket, asked: queryAt(args, 1), options });
-  return afterwards(
+  return andThen(
     inBucket(bucket.name, () => bucket.documents.count(bucket.context, request)),
     (found) => reply.integer(found),
   );
@@ -55,7 +55,7 @@ export function distinct(
   const path = argumentAt(args, 1).toString("utf8");
   const asked = queryAt(args, 2);
   const request = { ...findRequest(client, { bucket, asked, options }), path };
-  return afterwards(
+  return andThen(
     inBucket(bucket.name, () => bucket.documents.distinct(bucket.context, request)),
     (values) => {
       reply.array(values.length);
@@ -76,7 +76,7 @@ export function aggregate(
   const request = { bucket: bucket.name, pipeline, collation, hint };
   const place = { namespace: client.session.namespaceName, bucket: bucket.name };
   checkNeeds(client, documentOperations.aggregate.needs([pipeline], place));
-  return afterwards(
+  return andThen(
     inBucket(bucket.name, () => bucket.documents.aggregate(bucket.context, request)),
     (found) => {
       const cursor = new DocumentsCursor({
@@ -118,10 +118,10 @@ export function findAndModify(
       if (given === undefined) return bucket.documents.findAndModify(context, request);
       const first = firstDocument(bucket.documents.find(context, { ...request, limit: 1 }));
       const modification = { bucket, request, given, options };
-      return afterwards(first, (found) => modifyOne(context, found, modification));
+      return andThen(first, (found) => modifyOne(context, found, modification));
     });
   });
-  return afterwards(modified, ({ document }) => {
+  return andThen(modified, ({ document }) => {
     if (document === undefined) reply.null();
     else writeDocument(reply, client.attributes, projection.whole(document));
   });

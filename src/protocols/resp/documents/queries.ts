@@ -22,7 +22,7 @@ import type { Asked, Query, Shape } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { writeAdmission } from "../command-writes.ts";
-import { afterwards, mapInOrder } from "../../../engine/documents/soon.ts";
+import { andThen, mapInOrder } from "../../../engine/documents/soon.ts";
 
 export const queryWords: readonly OptionWord[] = [
   "SORTBY",
@@ -52,7 +52,7 @@ export function answerFirst(
     throw error;
   }
   if (first instanceof Promise) first.catch(() => cursor.close());
-  return afterwards(first, (batch) => {
+  return andThen(first, (batch) => {
     // An exhausted cursor is replaced by a stub, or not registered at all if the reply has no id.
     const known = batch.isExhausted ? endedCursor(cursor, batch) : cursor;
     writeBatch(reply, batch.isOver ? 0 : BucketCursors.of(client).add(kind, known), batch);
@@ -80,7 +80,7 @@ export function query(
     // Sorting a batch may need fields that the projection would remove.
     projection: sorted === undefined ? projection.spec : undefined,
   };
-  return afterwards(
+  return andThen(
     inBucket(bucket.name, () => bucket.documents.find(bucket.context, request)),
     (found) => {
       const cursor = new DocumentsCursor({
@@ -109,7 +109,7 @@ interface Change {
 function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): MaybePromise<void> {
   const { bucket, asked, options, change, onNone } = work;
   const request = findRequest(client, { bucket, asked, options });
-  return afterwards(
+  return andThen(
     inBucket(bucket.name, () => bucket.documents.find(bucket.context, request)),
     (found) => {
       const cursor = new ChangeCursor({
@@ -142,7 +142,7 @@ export function remove(
   const change: ChangeDocuments = (context, found) => {
     const ids = idsOf(found);
     const request = { bucket: name, filter: asked.filter, ids, collation, isMulti: true };
-    return afterwards(documents.delete(context, request), ({ deletedIds }) => deletedIds);
+    return andThen(documents.delete(context, request), ({ deletedIds }) => deletedIds);
   };
   return changeInBatches(client, { kind: "DELETE", bucket, asked, options, change }, reply);
 }
@@ -193,7 +193,7 @@ function changeThose(
     const isMulti = group.ids.length > 1;
     return bucket.documents.update(context, { ...request, isMulti });
   });
-  return afterwards(results, (all) => all.flatMap(({ changedIds }) => changedIds));
+  return andThen(results, (all) => all.flatMap(({ changedIds }) => changedIds));
 }
 
 function upsert(
@@ -211,7 +211,7 @@ function upsert(
     isMulti: false,
     isUpsert: true,
   });
-  return afterwards(result, ({ upsertedId, changedIds }) => {
+  return andThen(result, ({ upsertedId, changedIds }) => {
     return upsertedId === undefined ? changedIds : [upsertedId];
   });
 }
@@ -240,7 +240,7 @@ export function advance(
   const cursor = cursors.use(kind, id);
   const admission = kind === "QUERY" ? undefined : writeAdmission(client);
   const next = (): MaybePromise<void> =>
-    afterwards(cursor.next(), (batch) => {
+    andThen(cursor.next(), (batch) => {
       if (batch.isOver) cursors.close(kind, id);
       writeBatch(reply, id, batch);
     });

@@ -24,7 +24,7 @@ import { bucketProjection } from "./bucket-projection.ts";
 import { documentIn, writeDocument } from "./document-forms.ts";
 import { collationFor } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
-import { afterwards } from "../../../engine/documents/soon.ts";
+import { andThen } from "../../../engine/documents/soon.ts";
 
 const TOP = 10;
 const TOP_MAX = 10_000;
@@ -142,7 +142,7 @@ export function search(
         : error;
     }
   });
-  return afterwards(found, (matches) => {
+  return andThen(found, (matches) => {
     reply.array(matches.length);
     for (const { score, document } of matches) {
       if (reply.version === 2) {
