@@ -14,11 +14,11 @@ import { keyU48Max } from "../base/key.ts";
 import { varintSize, wireBytes, writeVarint } from "../base/protobuf.ts";
 import type { AnyEventInput, PublishOptions } from "../engine/events/events-api.ts";
 import { encodePublishOptions } from "../engine/events/publish-options.ts";
-import { EventEncoder, timedEvent } from "../models/events/messages/event-encoder.ts";
+import { EventEncoder, withAbsoluteTime } from "../models/events/messages/event-encoder.ts";
 import { eventError } from "../models/events/messages/event-error.ts";
 import { EventList } from "../models/events/messages/event-list.ts";
 import { looksLikeSeconds } from "../models/events/messages/time-in-seconds.ts";
-import { takesTrace, traceEntries } from "../models/events/messages/trace-meta.ts";
+import { canAddTrace, traceEntries } from "../models/events/messages/trace-meta.ts";
 import { activeTrace } from "../ports/trace-context.ts";
 
 const eventTag = (1 << 3) | wireBytes;
@@ -67,7 +67,7 @@ export function encodePublish(events: readonly AnyEventInput[], options: EncodeO
 function addOrLeaveEmpty(given: AnyEventInput, now: number): void {
   const start = encoder.length;
   try {
-    const event = timedEvent(given, now);
+    const event = withAbsoluteTime(given, now);
     encoder.add(event);
     if (looksLikeSeconds(event.at, now)) encoder.length = start;
   } catch (thrown) {
@@ -79,7 +79,7 @@ function addOrLeaveEmpty(given: AnyEventInput, now: number): void {
 /** Appends the trace context to the last encoded event, which begins at `start`. */
 function addTraceAt(start: number, entries: Buffer): void {
   const event = encoder.bytes.subarray(start, encoder.length);
-  if (event.length > 0 && takesTrace(event, entries)) encoder.addFields(entries);
+  if (event.length > 0 && canAddTrace(event, entries)) encoder.addFields(entries);
 }
 
 /** Returns a valid event's `meta` plus the trace context that encodePublish() would add. */
@@ -90,7 +90,7 @@ export function tracedMeta(event: AnyEventInput): AnyEventInput["meta"] {
   const { topic, id, payload, meta = {}, priority = 0 } = event;
   // The server computes the due time of a delayed event, so assume the longest possible encoding.
   encoder.add({ topic, id, payload, meta, priority, at: keyU48Max });
-  const isTaken = takesTrace(encoder.bytes.subarray(0, encoder.length), traceEntries(trace));
+  const isTaken = canAddTrace(encoder.bytes.subarray(0, encoder.length), traceEntries(trace));
   return isTaken ? { ...event.meta, ...trace } : event.meta;
 }
 

@@ -5,7 +5,7 @@ import { isCronosError } from "../base/errors.ts";
 import type { EventDelivery } from "../engine/events/events-api.ts";
 import type { Page } from "../engine/events/page.ts";
 import type { ChildResult, Json, Run } from "../engine/library/jobs-api.ts";
-import { parseRetry, RETRY_TAG } from "../models/events/messages/retry-policy.ts";
+import { parseRetryPolicy, RETRY_TAG } from "../models/events/messages/retry-policy.ts";
 import type { BatchChild } from "../models/events/results/batch-rows.ts";
 import { PROGRESS_BYTES_MAX } from "../models/events/results/result-row.ts";
 import type { FailurePolicy } from "../models/events/topics/topic.ts";
@@ -36,7 +36,7 @@ export class JobRun implements Run {
    * have been delivered before the worker stored the policy.
    */
   get isLastAttempt(): boolean {
-    const own = parseRetry(this.event.meta[RETRY_TAG]);
+    const own = parseRetryPolicy(this.event.meta[RETRY_TAG]);
     const attempts = own?.attempts ?? this.#policy.retry?.attempts;
     return attempts === undefined ? this.event.isLastAttempt : this.attempt >= attempts;
   }

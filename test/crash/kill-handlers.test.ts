@@ -10,7 +10,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
 import { test } from "node:test";
-import { diedError } from "../../src/models/events/deliveries/died-in-work.ts";
+import { processEndedMessage } from "../../src/models/events/deliveries/died-in-work.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { bundledProgram } from "../support/bundled-program.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
@@ -74,7 +74,7 @@ class Ledger {
     assert.deepEqual(found.map(({ id }) => id).toSorted(), dead.map(([id]) => id).toSorted());
     for (const { id, attempts, lastError } of found) {
       assert.equal(attempts, maxAttempts);
-      if (!mannerOf(id).startsWith("refused")) assert.equal(lastError, diedError);
+      if (!mannerOf(id).startsWith("refused")) assert.equal(lastError, processEndedMessage);
     }
     for (const [id, { state, failures }] of this.#events) {
       if (failures < maxAttempts) assert.match(state, /done/, id);

@@ -6,7 +6,7 @@
  * outcome is unknown: an unconfirmed publish or acknowledgement may or may not have taken effect.
  */
 import assert from "node:assert/strict";
-import { diedError } from "../../src/models/events/deliveries/died-in-work.ts";
+import { processEndedMessage } from "../../src/models/events/deliveries/died-in-work.ts";
 import { characterOf, maxAttempts } from "./events-worker.ts";
 import type { DeadFact, KnownEvent, WorkerFact } from "./events-worker.ts";
 
@@ -213,7 +213,8 @@ export class KillLedger {
     for (const { id, attempts, lastError } of letters) {
       assert.equal(attempts, maxAttempts, `attempts of dead letter ${id}`);
       const isRefused = lastError === `refused ${id}`;
-      if (characterOf(id) === "poison") assert.ok(isRefused || lastError === diedError, lastError);
+      if (characterOf(id) === "poison")
+        assert.ok(isRefused || lastError === processEndedMessage, lastError);
       assert.ok(this.#event(id).acked !== true, `${id} is acknowledged and a dead letter`);
       const character = characterOf(id);
       // A good event can only die if timeouts or kills used up all of its attempts.

@@ -3,9 +3,9 @@
  * fired and which of them are settled or in flight.
  */
 import assert from "node:assert/strict";
-import { appendFired, firedRowEnd } from "../../src/models/events/topics/fired.ts";
+import { appendFiredLog, firedRowEnd } from "../../src/models/events/topics/fired.ts";
 import { GroupPartition } from "../../src/models/events/groups/group-partition.ts";
-import { HeldBlocks } from "../../src/models/events/groups/held-blocks.ts";
+import { GroupBlockCache } from "../../src/models/events/groups/held-blocks.ts";
 import { Partition } from "../../src/models/events/topics/partition.ts";
 import { decodePosition, encodePosition } from "../../src/models/events/topics/position.ts";
 import type { FiredSpan } from "../../src/models/events/topics/due-span.ts";
@@ -51,7 +51,7 @@ export class GroupFixture {
     if (this.events.length % 2 === 1) placed.reverse();
     let fired: readonly FiredSpan[] = [];
     this.store.run((tx) => {
-      fired = appendFired(tx, this.partition, { spans: placed });
+      fired = appendFiredLog(tx, this.partition, { spans: placed });
     });
     this.partition.durableSequence = this.partition.nextSequence;
     for (const span of fired) {
@@ -169,7 +169,7 @@ export class GroupFixture {
   }
 
   #open(): GroupPartition {
-    const hooks = { onWork: () => {}, blocks: new HeldBlocks() };
+    const hooks = { onWork: () => {}, blocks: new GroupBlockCache() };
     const at = new GroupPartition({ id: 1, ephemeral: false }, this.partition, hooks);
     at.moveTo(decodePosition(this.stored), this.store);
     return at;

@@ -4,9 +4,9 @@
  */
 import { keyU48 } from "../../src/base/key.ts";
 import { shardTimeMs } from "../../src/base/ids.ts";
-import { Block, blockSize, spansOf, writeBlock } from "../../src/models/events/topics/block.ts";
+import { Block, blockSize, dueSpansOf, writeBlock } from "../../src/models/events/topics/block.ts";
 import { EventList } from "../../src/models/events/messages/event-list.ts";
-import { appendFired } from "../../src/models/events/topics/fired.ts";
+import { appendFiredLog } from "../../src/models/events/topics/fired.ts";
 import { loadPartition } from "../../src/models/events/topics/partition-checkpoint.ts";
 import { Partition } from "../../src/models/events/topics/partition.ts";
 import { putDueSpan } from "../../src/models/events/topics/due-index.ts";
@@ -42,7 +42,7 @@ export class PartitionFixture {
         due: (k: number) => dues[k] as number,
       };
       writeBlock(tx.reserve(partition.blocksPrefix + keyU48(first), total), source, sameDue);
-      for (const { due, position, count } of spansOf(dues.length, (k) => dues[k] as number)) {
+      for (const { due, position, count } of dueSpansOf(dues.length, (k) => dues[k] as number)) {
         putDueSpan(tx, partition, { due, offset: first + position, count });
       }
     });
@@ -62,7 +62,7 @@ export class PartitionFixture {
         spans.push({ due: dueKeyTime(key), offset: dueKeyOffset(key), count });
         tx.delete(key);
       }
-      if (spans.length > 0) appendFired(tx, partition, { spans });
+      if (spans.length > 0) appendFiredLog(tx, partition, { spans });
     });
     partition.durableSequence = partition.nextSequence;
   }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HELD_AT } from "../../../src/models/events/messages/schedule-time.ts";
+import { HELD_EVENT_DUE_TIME } from "../../../src/models/events/messages/schedule-time.ts";
 import type { WorkflowRun, WorkflowStep } from "../../api/schemas.ts";
 import { distance, isHeld, moment } from "../../text/times.ts";
 import { stepState } from "./run-state.ts";
@@ -21,7 +21,10 @@ test("stepState() says what a step waits for, unless its run has ended", () => {
   assert.equal(stepState({ ...run, state: "cancelled" }, step, 0), "not finished");
 });
 
-test("times from the server's HELD_AT on are shown as held", () => {
-  assert.deepEqual([moment(HELD_AT, 0), distance(HELD_AT + 1, 0)], ["held", "held"]);
-  assert.equal(isHeld(HELD_AT - 1), false);
+test("times from the server's HELD_EVENT_DUE_TIME on are shown as held", () => {
+  assert.deepEqual(
+    [moment(HELD_EVENT_DUE_TIME, 0), distance(HELD_EVENT_DUE_TIME + 1, 0)],
+    ["held", "held"],
+  );
+  assert.equal(isHeld(HELD_EVENT_DUE_TIME - 1), false);
 });

@@ -1,5 +1,5 @@
 /** Formats numbers and times in human-readable form. */
-import { HELD_AT } from "../../models/events/messages/schedule-time.ts";
+import { HELD_EVENT_DUE_TIME } from "../../models/events/messages/schedule-time.ts";
 import { TIME_MAX } from "./typed-time.ts";
 import type { Zone } from "./zone.ts";
 
@@ -52,7 +52,7 @@ export function spanText(ms: number): string {
  * clock.
  */
 export function isHeld(time: number): boolean {
-  return time >= HELD_AT;
+  return time >= HELD_EVENT_DUE_TIME;
 }
 
 /** Formats a time relative to `now`, such as "in 2h" or "5m ago". */

@@ -9,7 +9,7 @@ import { keyU48Max } from "../../base/key.ts";
 import { orUndefined } from "../../base/or-undefined.ts";
 import { checkCronRule, nextInstant } from "../../models/events/schedules/cron.ts";
 import type { CronRule } from "../../models/events/schedules/cron.ts";
-import { paceOf } from "../../models/events/schedules/every-line.ts";
+import { parseIntervalRule } from "../../models/events/schedules/every-line.ts";
 import { NAME_CHARACTERS_MAX } from "../../models/events/schedules/schedule.ts";
 import { cronOfPattern } from "./bullmq-pattern.ts";
 import { counted } from "./counted.ts";
@@ -133,7 +133,7 @@ function lastRun(
   }
   if (left <= 0) return next;
   let last = nextInstant(rule, Math.max(after - 1, now)) ?? Infinity;
-  const paceMs = paceOf(rule.cron);
+  const paceMs = parseIntervalRule(rule.cron);
   if (paceMs !== undefined) return last + (left - 1) * paceMs;
   for (let run = 1; last < Infinity && run < left; run++) {
     last = nextInstant(rule, last) ?? Infinity;

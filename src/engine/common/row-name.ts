@@ -11,7 +11,7 @@ import {
   scopedTopicPrefix,
   topicPrefix,
 } from "../../models/events/topics/rows.ts";
-import { nameOf, namespaceOf } from "../../models/events/messages/topic-ref.ts";
+import { topicRefName, namespaceOf } from "../../models/events/messages/topic-ref.ts";
 import { LONG_BYTES, readExpiryKey, rowKinds } from "../../models/keys/rows.ts";
 import { catalogPrefix } from "../../models/series/catalog/catalog-rows.ts";
 import { blockPrefix, chunkPrefix, readWindowKey } from "../../models/series/catalog/rows.ts";
@@ -89,7 +89,7 @@ function eventsRowName(
 ): string {
   if (row.startsWith(topicPrefix) || row.startsWith(scopedTopicPrefix)) {
     const topic = readTopicKey(row);
-    return inNamespace(`topic ${nameOf(topic)}`, namespaceOf(topic));
+    return inNamespace(`topic ${topicRefName(topic)}`, namespaceOf(topic));
   }
   if (!perTopicPrefixes.some((prefix) => row.startsWith(prefix)) || row.length < 6) {
     return "shared data of all topics";

@@ -5,7 +5,7 @@ import { checkWellFormed } from "../../base/well-formed.ts";
 import { ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
 import type { BatchChild } from "../../models/events/results/batch-rows.ts";
 import { findBatch, readChildren } from "../../models/events/results/batch-rows.ts";
-import { PageRoom } from "../../models/events/topics/page-size.ts";
+import { PageByteBudget } from "../../models/events/topics/page-size.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { pageLimit, throwInvalidPageToken } from "../common/page.ts";
 import type { Page } from "./page.ts";
@@ -34,7 +34,7 @@ export function batchChildren(view: BatchView, query: BatchChildrenQuery): Page<
   if (batch === undefined) throw unknownBatchError(id);
   if (!/^\d{1,9}$/.test(after)) throwInvalidPageToken(after);
   const limit = pageLimit(query.limit);
-  const room = new PageRoom();
+  const room = new PageByteBudget();
   const items: BatchChild[] = [];
   for (const child of readChildren(view.rows, batch, Number(after))) {
     // Omitting the child would make the join handler compute a wrong total.

@@ -5,7 +5,7 @@
  * dead letter.
  */
 import { toCronosError } from "../../base/errors.ts";
-import type { Outcome } from "../../models/events/deliveries/settler.ts";
+import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Delivery, Member, Subscriber } from "../../models/events/groups/group.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
@@ -66,7 +66,7 @@ export class BindingMember {
   /**
    * Settles a delivery. Errors are only logged, because the event is redelivered after its timeout.
    */
-  settle(delivery: Delivery, outcome: Outcome): void {
+  settle(delivery: Delivery, outcome: DeliveryOutcome): void {
     const { model, warn } = this.#options;
     model.responses.settle(delivery, outcome).catch((error: unknown) => {
       warn(toCronosError(error).message);

@@ -6,8 +6,8 @@ import { must } from "../../base/assert.ts";
 import { invalid } from "../../base/invalid-argument.ts";
 import { blockingTag } from "../../models/events/groups/group-limits.ts";
 import type { Group } from "../../models/events/groups/group.ts";
-import { decodeFailed } from "../../models/events/groups/retry.ts";
-import { idOf } from "../../models/events/messages/stored-event.ts";
+import { decodeFailedEvent } from "../../models/events/groups/retry.ts";
+import { eventIdOf } from "../../models/events/messages/stored-event.ts";
 import { tagOf } from "../../models/events/messages/tag-of.ts";
 import { blockersPrefix, deadLetterOfBlocker, prefixEnd } from "../../models/events/topics/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -39,8 +39,8 @@ export function blockedKeys(
     if (items.length === limit || bytes >= READ_BYTES_MAX) {
       return { items, next: Buffer.from(blocker.slice(prefix.length), "latin1").toString("hex") };
     }
-    const { event } = decodeFailed(must(tip.get(row), "Blocker has a dead letter"));
-    items.push({ key: tagOf(event, tag) ?? "", id: idOf(event), waiting });
+    const { event } = decodeFailedEvent(must(tip.get(row), "Blocker has a dead letter"));
+    items.push({ key: tagOf(event, tag) ?? "", id: eventIdOf(event), waiting });
     bytes += event.length;
   }
   return { items };

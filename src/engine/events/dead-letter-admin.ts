@@ -4,16 +4,16 @@ import { keyFromBytes, keyToBytes } from "../../base/key.ts";
 import { failInPart } from "../../base/outcome.ts";
 import type {
   DeadLetterFilter,
-  LetterChange,
+  DeadLetterChange,
   StoredDeadLetter,
 } from "../../models/events/groups/dead-letters.ts";
 import { changeDeadLetters, readDeadLetters } from "../../models/events/groups/dead-letters.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
-import { PageRoom, answerBytes } from "../../models/events/topics/page-size.ts";
+import { PageByteBudget, eventResponseBytes } from "../../models/events/topics/page-size.ts";
 import { deadLettersPrefix } from "../../models/events/topics/rows.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
-import type { InNamespace } from "../../models/events/messages/topic-ref.ts";
+import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -38,7 +38,7 @@ export class DeadLetterAdmin {
     this.#clock = options.clock;
   }
 
-  list(query: InNamespace<DeadLetterQuery>): Page<DeadLetter> {
+  list(query: WithTopicRef<DeadLetterQuery>): Page<DeadLetter> {
     const topic = this.#model.catalog.get(query.topic);
     const filter = this.#filter(topic, query);
     const limit = pageLimit(query.limit);
@@ -46,7 +46,7 @@ export class DeadLetterAdmin {
     const { letters, next } = readDeadLetters(this.#shard.current, filter, { after, limit });
     const names = new Map(this.#groups(topic).map(({ id, name }) => [id, name]));
     const items = letters.map((letter) => toDeadLetter(letter, names.get(letter.groupId) ?? ""));
-    const room = new PageRoom();
+    const room = new PageByteBudget();
     const over = items.findIndex((item) => !room.take(deadLetterBytes(item)));
     const last = over < 0 ? next : letters[over - 1]?.key;
     if (last === undefined) return { items };
@@ -54,12 +54,12 @@ export class DeadLetterAdmin {
     return { items: over < 0 ? items : items.slice(0, over), next: token };
   }
 
-  redrive(selector: InNamespace<DeadLetterSelector>): Promise<number> {
-    const change = (): LetterChange => ({ kind: "redriven", at: this.#clock.now() });
+  redrive(selector: WithTopicRef<DeadLetterSelector>): Promise<number> {
+    const change = (): DeadLetterChange => ({ kind: "redriven", at: this.#clock.now() });
     return this.#shard.longWrites.run(() => this.#change(selector, change));
   }
 
-  purge(selector: InNamespace<DeadLetterSelector>): Promise<number> {
+  purge(selector: WithTopicRef<DeadLetterSelector>): Promise<number> {
     return this.#shard.longWrites.run(() => this.#change(selector, () => ({ kind: "purged" })));
   }
 
@@ -67,8 +67,8 @@ export class DeadLetterAdmin {
    * Applies the change in bounded transactions to all selected dead letters, and returns the count.
    */
   async #change(
-    selector: InNamespace<DeadLetterSelector>,
-    change: () => LetterChange,
+    selector: WithTopicRef<DeadLetterSelector>,
+    change: () => DeadLetterChange,
   ): Promise<number> {
     const topic = this.#model.catalog.get(selector.topic);
     const filter = this.#filter(topic, selector);
@@ -122,7 +122,7 @@ function toDeadLetter(letter: StoredDeadLetter, group: string): DeadLetter {
 export function deadLetterBytes(letter: DeadLetter): number {
   const { group, lastError, stack = "" } = letter;
   const texts = Buffer.byteLength(group) + Buffer.byteLength(lastError) + Buffer.byteLength(stack);
-  return answerBytes(letter) + texts + LETTER_BYTES;
+  return eventResponseBytes(letter) + texts + LETTER_BYTES;
 }
 
 export function deadLetterKeyOfToken(token: string, topic: Topic): Key {

@@ -3,15 +3,15 @@ import type { Member } from "../../models/events/groups/group.ts";
 import type { SubscribeRequest } from "../../models/events/deliveries/consumers.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { EncodedSubscribeOptions, EncodedSubscription } from "./encoded-events.ts";
-import type { InNamespace } from "../../models/events/messages/topic-ref.ts";
-import { unanswered } from "../../models/events/groups/unanswered.ts";
+import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
+import { noResponseErrors } from "../../models/events/groups/unanswered.ts";
 import { SentPosition, resumeTarget } from "./sent-position.ts";
 import { subscribeRequest } from "./subscribe-request.ts";
 
 /** Validates the options and converts them for the model, resolving a resume id if there is one. */
 export function encodedSubscribeRequest(
   model: EventsModel,
-  options: InNamespace<EncodedSubscribeOptions>,
+  options: WithTopicRef<EncodedSubscribeOptions>,
   handlers: number,
 ): SubscribeRequest {
   const { heldIds, moved, privateGroup, resumeId } = options;
@@ -39,14 +39,14 @@ export function encodedSubscription(
     resume: () => consumers.resume(member),
     allow: (credits) => consumers.allow(member, credits),
     occupied: (count) => dispatcher.occupy(member, count),
-    close: (error: string = unanswered.gone, held?: readonly string[]) => {
+    close: (error: string = noResponseErrors.gone, held?: readonly string[]) => {
       if (held !== undefined) dispatcher.keepOnly(member, new Set(held));
       return consumers.leave(member, { kind: "gone", error });
     },
     brokeOn: (deliveryId, error) => {
       const brokeOn = dispatcher.open.find(deliveryId);
       const isKnown = brokeOn?.member === member;
-      const ending = isKnown ? { error, brokeOn } : { error: unanswered.gone };
+      const ending = isKnown ? { error, brokeOn } : { error: noResponseErrors.gone };
       return consumers.leave(member, { kind: "gone", ...ending });
     },
     release: () => consumers.leave(member, { kind: "closed" }),

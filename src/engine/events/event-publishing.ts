@@ -8,8 +8,8 @@ import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import type { Place } from "../../models/events/dedup/find-event.ts";
-import type { KnownIds, PublishOutcome } from "../../models/events/publish/publish.ts";
+import type { EventLocation } from "../../models/events/dedup/find-event.ts";
+import type { DuplicateIdPolicy, PublishOutcome } from "../../models/events/publish/publish.ts";
 import { scheduleTime, withScheduleTime } from "../../models/events/messages/schedule-time.ts";
 import { addTrace } from "../../models/events/messages/trace-meta.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -67,7 +67,7 @@ interface Source {
  */
 interface Target {
   readonly namespaceId: number;
-  readonly unindexed: readonly Place[];
+  readonly unindexed: readonly EventLocation[];
 }
 
 export class EventPublishing {
@@ -266,7 +266,7 @@ function publishList(
   return { outcome: model.publish(tx, list, { namespaceId, knownIds: knownIdsOf(options) }) };
 }
 
-function knownIdsOf({ allowDuplicate = false }: PublishOptions): KnownIds {
+function knownIdsOf({ allowDuplicate = false }: PublishOptions): DuplicateIdPolicy {
   return allowDuplicate ? "allow" : "refuse";
 }
 

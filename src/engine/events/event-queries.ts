@@ -6,13 +6,13 @@ import { eventError, eventErrorMessage } from "../../models/events/messages/even
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
 import { findBlock } from "../../models/events/topics/lookup.ts";
-import type { PendingChange } from "../../models/events/changes/pending-changes.ts";
+import type { EventChange } from "../../models/events/changes/pending-changes.ts";
 import { listPending } from "../../models/events/changes/pending-list.ts";
 import { positionBefore } from "../../models/events/changes/pending-merge.ts";
 import type { TimePosition } from "../../models/events/changes/pending-merge.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
-import type { InNamespace, TopicRef } from "../../models/events/messages/topic-ref.ts";
-import { refuseSeconds } from "../../models/events/messages/time-in-seconds.ts";
+import type { WithTopicRef, TopicRef } from "../../models/events/messages/topic-ref.ts";
+import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type {
@@ -49,13 +49,13 @@ export class EventQueries {
     this.#clock = options.clock;
   }
 
-  async cancel(selector: InNamespace<EventSelector>): Promise<ChangedEvents> {
+  async cancel(selector: WithTopicRef<EventSelector>): Promise<ChangedEvents> {
     const counts = await this.#model.changes.changeAll(selector, { kind: "cancel" });
     if (counts.changed > 0) this.#metrics.count("eventsCancelled", counts.changed);
     return changedEvents(counts);
   }
 
-  async reschedule(selector: InNamespace<EventSelector>, at: number): Promise<ChangedEvents> {
+  async reschedule(selector: WithTopicRef<EventSelector>, at: number): Promise<ChangedEvents> {
     const change = rescheduleTo(at, this.#clock.now());
     return changedEvents(await this.#model.changes.changeAll(selector, change));
   }
@@ -81,7 +81,7 @@ export class EventQueries {
     return decodeEvent({ bytes, partition: partition.number, offset, createdAt });
   }
 
-  async listPending(query: InNamespace<PendingQuery>): Promise<Page<StoredEvent>> {
+  async listPending(query: WithTopicRef<PendingQuery>): Promise<Page<StoredEvent>> {
     const topic = this.#model.catalog.get(query.topic);
     const { from = 0, to = keyU48Max + 1, after } = query;
     const now = this.#clock.now();
@@ -107,8 +107,8 @@ export function changedEvents(counts: ChangeCounts): ChangedEvents {
  * Builds the change that reschedules events to `at`. Throws INVALID_ARGUMENT if `at` is not a valid
  * due time. Both times are Unix ms.
  */
-export function rescheduleTo(at: number, now: number): PendingChange {
-  refuseSeconds("Reschedule time", at, now);
+export function rescheduleTo(at: number, now: number): EventChange {
+  rejectTimeInSeconds("Reschedule time", at, now);
   if (!Number.isInteger(at) || at <= 0) {
     throw new CronosError(
       "INVALID_ARGUMENT",
@@ -122,7 +122,7 @@ export function rescheduleTo(at: number, now: number): PendingChange {
 }
 
 function checkTime(name: string, time: number, now: number): void {
-  refuseSeconds(`Listing ${name}`, time, now);
+  rejectTimeInSeconds(`Listing ${name}`, time, now);
   if (Number.isInteger(time) && time >= 0 && time <= keyU48Max + 1) return;
   throw new CronosError(
     "INVALID_ARGUMENT",

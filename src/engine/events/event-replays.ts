@@ -6,8 +6,8 @@ import { ReplayRange } from "../../models/events/replay/replay-range.ts";
 import type { ReplaySource } from "../../models/events/replay/replay.ts";
 import { Replay } from "../../models/events/replay/replay.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
-import { refuseSeconds } from "../../models/events/messages/time-in-seconds.ts";
-import type { InNamespace } from "../../models/events/messages/topic-ref.ts";
+import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
+import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { EncodedEvent } from "./encoded-events.ts";
@@ -30,15 +30,15 @@ export class EventReplays {
     this.#source = { shard, clock, reads: model.reads, waiting: this.#waiting };
   }
 
-  replay(options: InNamespace<ReplayOptions>): AsyncIterable<StoredEvent> {
+  replay(options: WithTopicRef<ReplayOptions>): AsyncIterable<StoredEvent> {
     checkOptions(options);
     const now = this.#source.clock.now();
-    refuseSeconds("Replay from", options.from, now);
-    refuseSeconds("Replay to", options.to, now);
+    rejectTimeInSeconds("Replay from", options.from, now);
+    rejectTimeInSeconds("Replay to", options.to, now);
     return { [Symbol.asyncIterator]: () => new DecodedReplay(this.#start(options)) };
   }
 
-  replayEncoded(options: InNamespace<ReplayOptions>): AsyncIterable<EncodedEvent> {
+  replayEncoded(options: WithTopicRef<ReplayOptions>): AsyncIterable<EncodedEvent> {
     checkOptions(options);
     return { [Symbol.asyncIterator]: () => this.#start(options) };
   }
@@ -49,7 +49,7 @@ export class EventReplays {
     }
   }
 
-  #start(options: InNamespace<ReplayOptions>): Replay {
+  #start(options: WithTopicRef<ReplayOptions>): Replay {
     const { from = 0, to = keyU48Max + 1, startOffset = 0, partition, speed = 0 } = options;
     const { count = Number.POSITIVE_INFINITY } = options;
     const topic = this.#model.catalog.get(options.topic);
@@ -77,7 +77,7 @@ class DecodedReplay implements AsyncIterator<StoredEvent, undefined> {
 }
 
 /** Throws INVALID_ARGUMENT naming the first option that is wrong. */
-function checkOptions(options: InNamespace<ReplayOptions>): void {
+function checkOptions(options: WithTopicRef<ReplayOptions>): void {
   const { from = 0, to = 0, startOffset = 0, count = 1, speed = 0 } = options;
   checkInteger("from", from, { min: 0, what: "Unix milliseconds, 0 or more" });
   checkInteger("to", to, { min: 0, what: "Unix milliseconds, 0 or more" });

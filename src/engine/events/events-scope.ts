@@ -3,9 +3,9 @@
  */
 import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import type { Outcome } from "../../models/events/deliveries/settler.ts";
+import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import type { InNamespace, TopicRef } from "../../models/events/messages/topic-ref.ts";
+import type { WithTopicRef, TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { checkBatchEventCount } from "./batch-parts.ts";
 import { checkId } from "./batch-queries.ts";
@@ -35,13 +35,13 @@ function scopeOf(
   tx: Transaction,
   { namespaceId, check }: { readonly namespaceId: number; readonly check: (ref: TopicRef) => void },
 ): EventsScope {
-  const settle = (delivery: DeliveryRef, outcome: Outcome): void => {
+  const settle = (delivery: DeliveryRef, outcome: DeliveryOutcome): void => {
     const id = typeof delivery === "string" ? delivery : delivery.deliveryId;
     const topic = model.responses.topicOf(id);
     if (topic !== undefined) check(topic.ref);
     model.responses.settleIn(tx, id, outcome);
   };
-  const within = (selector: EventSelector): InNamespace<EventSelector> => {
+  const within = (selector: EventSelector): WithTopicRef<EventSelector> => {
     const topic = topicRef(namespaceId, selector.topic);
     check(topic);
     return { ...selector, topic };

@@ -58,8 +58,8 @@ import type {
 } from "./events-api.ts";
 import type { BatchChildrenQuery, BatchInfo, ResultOptions } from "./results-api.ts";
 import type { RetentionOptions, RetentionResult } from "./retention-api.ts";
-import { globalTopics, topicRef } from "../../models/events/messages/topic-ref.ts";
-import type { InNamespace, TopicRef } from "../../models/events/messages/topic-ref.ts";
+import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../models/events/messages/topic-ref.ts";
+import type { WithTopicRef, TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { checkDelay } from "./check-delay.ts";
 import { EventPoll, emptyPoll, TAKE_COUNT_MAX } from "./event-take.ts";
 import type { EncodedPoll, EventPollingApi, TakeOptions } from "./event-take.ts";
@@ -122,7 +122,10 @@ export class EventsService implements ScopedEvents {
 
   /** Creates the shared state and returns the service for the namespace "global". */
   static start(options: EventsServiceOptions): EventsService {
-    return new EventsService({ parts: new EventsParts(options), namespaceId: () => globalTopics });
+    return new EventsService({
+      parts: new EventsParts(options),
+      namespaceId: () => GLOBAL_TOPIC_NAMESPACE_ID,
+    });
   }
 
   inNamespace(namespaceId: () => number): EventsService {
@@ -440,7 +443,7 @@ export class EventsService implements ScopedEvents {
   }
 
   /** Returns a copy of the request with its topic name qualified by the namespace. */
-  #within<Request extends { readonly topic: string }>(request: Request): InNamespace<Request> {
+  #within<Request extends { readonly topic: string }>(request: Request): WithTopicRef<Request> {
     return { ...request, topic: this.#topic(request.topic) };
   }
 

@@ -6,7 +6,7 @@ import { checkWellFormed } from "../../base/well-formed.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { checkLimits } from "../../models/events/groups/group-limits.ts";
 import type { Group } from "../../models/events/groups/group.ts";
-import { refuseSeconds } from "../../models/events/messages/time-in-seconds.ts";
+import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -178,7 +178,7 @@ function checkSeek(position: unknown, now: number): void {
     const isNamed = "offset" in position || "time" in position;
     const isRight = typeof value === "number" && value >= 0 && value <= keyU48Max;
     if (isNamed && isRight && Number.isInteger(value) && others.length === 0) {
-      if ("time" in position) refuseSeconds("Seek time", value, now);
+      if ("time" in position) rejectTimeInSeconds("Seek time", value, now);
       return;
     }
   }

@@ -6,7 +6,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { EventWorker, SubscribeOptions, WorkHandler, WorkOptions } from "./events-api.ts";
-import type { InNamespace } from "../../models/events/messages/topic-ref.ts";
+import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import { HandlerStartQueue } from "./handler-turns.ts";
 import { subscribeRequest } from "./subscribe-request.ts";
 import { LocalSubscription } from "./subscription.ts";
@@ -52,7 +52,7 @@ export class LocalConsumers {
     return worker;
   }
 
-  subscribe(options: InNamespace<SubscribeOptions>): LocalSubscription {
+  subscribe(options: WithTopicRef<SubscribeOptions>): LocalSubscription {
     const credits = options.credits ?? CREDITS_DEFAULT;
     const request = subscribeRequest({ ...options, credits, batchSize: 1 });
     const subscription: LocalSubscription = new LocalSubscription(this.#parts.model, {

@@ -1,5 +1,5 @@
 /** Checks the options of ack() and nack(), and turns them into the outcome of a delivery. */
-import type { Failed, Succeeded } from "../../models/events/deliveries/settler.ts";
+import type { FailureOutcome, SuccessOutcome } from "../../models/events/deliveries/settler.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import { checkShape, fields, flag, number, optional, text } from "../common/shape.ts";
 import { checkDelay } from "./check-delay.ts";
@@ -12,13 +12,13 @@ export const nackOptions = fields<NackOptions>({
   final: optional(flag),
 });
 
-const acknowledged: Succeeded = { ok: true };
+const acknowledged: SuccessOutcome = { ok: true };
 
 /**
  * Converts ack() options to an outcome, or throws TOO_LARGE for an oversized result. Unknown
  * options are ignored, because programs pass a bound ack() as a callback.
  */
-export function ackOutcome(options: AckOptions | undefined): Succeeded {
+export function ackOutcome(options: AckOptions | undefined): SuccessOutcome {
   const result = options?.result;
   if (result === undefined) return acknowledged;
   checkShape(text, result, "ack() options.result");
@@ -27,7 +27,7 @@ export function ackOutcome(options: AckOptions | undefined): Succeeded {
 }
 
 /** Converts nack() arguments to an outcome. Throws INVALID_ARGUMENT for invalid options. */
-export function nackOutcome(error = "", options: NackOptions = {}): Failed {
+export function nackOutcome(error = "", options: NackOptions = {}): FailureOutcome {
   checkShape(nackOptions, options, "nack() options");
   const { delayMs, stack, final } = options;
   const failed = { ok: false, error, stack, isFinal: final === true } as const;

@@ -1,11 +1,11 @@
 /** Implements ResultsApi for the topics of this shard. */
 import { invalidArgument } from "../../base/invalid-argument.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
-import type { Place } from "../../models/events/dedup/find-event.ts";
+import type { EventLocation } from "../../models/events/dedup/find-event.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { retryError } from "../../models/events/messages/retry-policy.ts";
+import { retryPolicyError } from "../../models/events/messages/retry-policy.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
-import { nameOf, topicRef } from "../../models/events/messages/topic-ref.ts";
+import { topicRefName, topicRef } from "../../models/events/messages/topic-ref.ts";
 import { checkTextSize, PROGRESS_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import { checkTopicName } from "../../models/events/topics/catalog.ts";
 import type { FailurePolicy } from "../../models/events/topics/topic.ts";
@@ -52,10 +52,10 @@ export class ResultsService {
 
   setFailurePolicy(ref: TopicRef, { retry, deadLetterTopic }: FailurePolicy): Promise<void> {
     const { catalog } = this.#model;
-    if (deadLetterTopic === nameOf(ref)) {
+    if (deadLetterTopic === topicRefName(ref)) {
       throw invalidArgument("deadLetterTopic", deadLetterTopic, "another topic");
     }
-    const invalid = retry && retryError(retry, "retry");
+    const invalid = retry && retryPolicyError(retry, "retry");
     if (invalid !== undefined) throw invalid;
     return this.#shard.execute((tx) => {
       const topic = catalog.ensure(tx, ref);
@@ -67,7 +67,11 @@ export class ResultsService {
     });
   }
 
-  async #changeOf(place: Place, waitMs: number, signal: AbortSignal | undefined): Promise<void> {
+  async #changeOf(
+    place: EventLocation,
+    waitMs: number,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
     let wake = (): void => {};
     const woken = new Promise<void>((resolve) => (wake = () => resolve()));
     const remove = this.#model.results.waiters.add(place, wake);

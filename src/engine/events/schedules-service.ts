@@ -6,7 +6,7 @@ import { isDeepStrictEqual } from "node:util";
 import { previewInstants } from "../../models/events/schedules/cron.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { listSchedules, readSchedule } from "../../models/events/schedules/schedules.ts";
-import { refuseSeconds } from "../../models/events/messages/time-in-seconds.ts";
+import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { scheduleKey } from "../../models/events/topics/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -93,13 +93,13 @@ export class SchedulesService {
     const { cron, timeZone = "UTC", startAt, endAt } = input;
     const { count = PREVIEW_COUNT_DEFAULT, from = this.#clock.now() } = options;
     this.#refuseSeconds(input);
-    refuseSeconds("Preview from", from, this.#clock.now());
+    rejectTimeInSeconds("Preview from", from, this.#clock.now());
     return previewInstants({ cron, timeZone, startAt, endAt }, { count, from });
   }
 
   #refuseSeconds({ startAt, endAt }: Pick<ScheduleInput, "startAt" | "endAt">): void {
     const now = this.#clock.now();
-    refuseSeconds("Schedule startAt", startAt, now);
-    refuseSeconds("Schedule endAt", endAt, now);
+    rejectTimeInSeconds("Schedule startAt", startAt, now);
+    rejectTimeInSeconds("Schedule endAt", endAt, now);
   }
 }

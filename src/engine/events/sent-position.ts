@@ -7,8 +7,8 @@ import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Member } from "../../models/events/groups/group.ts";
 import type { SeekTarget } from "../../models/events/groups/groups.ts";
 import { decodeResumeId, encodeResumeId } from "../../models/events/groups/resume-id.ts";
-import type { ResumePlace, SentPlace } from "../../models/events/groups/resume-id.ts";
-import { nameOf } from "../../models/events/messages/topic-ref.ts";
+import type { ResumePosition, SentPlace } from "../../models/events/groups/resume-id.ts";
+import { topicRefName } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 
@@ -35,7 +35,7 @@ export class SentPosition {
     this.#member = member;
     const { topic } = member.group;
     if (topic.isDivided && member.partition === undefined) {
-      // The id must cover all partitions; see joinResumeIds().
+      // The id must cover all partitions; see mergeResumeIds().
       for (let number = 0; number < topic.partitionCount; number++) this.#sent.set(number, unsent);
     }
     this.#trackNewPartitions();
@@ -114,14 +114,14 @@ export function resumeTarget(
   const whose = of.partition === undefined ? "" : `partition ${of.partition} of `;
   throw new CronosError(
     "INVALID_ARGUMENT",
-    `Resume id must be from a subscription to ${whose}topic ${nameOf(of.topic)}`,
+    `Resume id must be from a subscription to ${whose}topic ${topicRefName(of.topic)}`,
     { details: { field: resumeIdField, value: id } },
   );
 }
 
 /** Returns each partition's sent position, or undefined if the id is for different partitions. */
 function sentOf(
-  { firstPartition, isOfKeys, partitions }: ResumePlace,
+  { firstPartition, isOfKeys, partitions }: ResumePosition,
   topic: Topic,
   asked: number | undefined,
 ): ReadonlyMap<number, SentPlace> | undefined {
@@ -136,6 +136,6 @@ function sentOf(
 }
 
 /** Returns true if the position is the very start of every partition. */
-function isBeginning({ partitions }: ResumePlace): boolean {
+function isBeginning({ partitions }: ResumePosition): boolean {
   return partitions.every(({ sequence, offsetMin }) => sequence === 0 && offsetMin === 0);
 }

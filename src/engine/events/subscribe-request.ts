@@ -3,7 +3,7 @@ import { CronosError } from "../../base/errors.ts";
 import { keyU48Max } from "../../base/key.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
 import type { SubscribeRequest } from "../../models/events/deliveries/consumers.ts";
-import type { InNamespace } from "../../models/events/messages/topic-ref.ts";
+import type { WithTopicRef } from "../../models/events/messages/topic-ref.ts";
 import { checkGroupJoinable } from "./bound-groups.ts";
 import type { EncodedSubscribeOptions } from "./encoded-events.ts";
 import type { StartPosition } from "./events-api.ts";
@@ -12,7 +12,7 @@ export const CREDITS_MAX = 100_000;
 const BATCH_SIZE_MAX = 1000;
 const SUBSCRIPTION_ID_CHARACTERS_MAX = 255;
 
-export function subscribeRequest(options: InNamespace<EncodedSubscribeOptions>): SubscribeRequest {
+export function subscribeRequest(options: WithTopicRef<EncodedSubscribeOptions>): SubscribeRequest {
   const { credits, batchSize, from = "earliest" } = options;
   if (credits !== undefined) checkRange("Subscription credits", credits, CREDITS_MAX);
   if (batchSize !== undefined) checkRange("Subscription batchSize", batchSize, BATCH_SIZE_MAX);

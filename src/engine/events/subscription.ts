@@ -10,7 +10,7 @@ import { Fifo } from "../../base/fifo.ts";
 import type { SubscribeRequest } from "../../models/events/deliveries/consumers.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Delivery, Member, Subscriber } from "../../models/events/groups/group.ts";
-import type { Outcome } from "../../models/events/deliveries/settler.ts";
+import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { EventSource, TakenEvent } from "./event-source.ts";
@@ -177,7 +177,7 @@ export class LocalSubscription implements EventSource, Subscriber {
     });
   }
 
-  readonly #onAnswered = (delivery: Delivery, outcome: Outcome): void => {
+  readonly #onAnswered = (delivery: Delivery, outcome: DeliveryOutcome): void => {
     this.#inProgress.delete(delivery);
     this.#startQueue.end(delivery);
     if (!outcome.ok && outcome.isPostponed !== true) return;
@@ -231,7 +231,7 @@ class LocalEvent implements TakenEvent {
   readonly ackTimeoutMs: number;
   readonly #model: EventsModel;
   readonly #delivery: Delivery;
-  readonly #onAnswered: (delivery: Delivery, outcome: Outcome) => void;
+  readonly #onAnswered: (delivery: Delivery, outcome: DeliveryOutcome) => void;
   #isAnswered = false;
   /** The controller is created lazily, because most handlers never read the signal. */
   #controller: AbortController | undefined;
@@ -240,7 +240,7 @@ class LocalEvent implements TakenEvent {
   constructor(
     model: EventsModel,
     delivery: Delivery,
-    onAnswered: (delivery: Delivery, outcome: Outcome) => void,
+    onAnswered: (delivery: Delivery, outcome: DeliveryOutcome) => void,
   ) {
     const event = decodeEvent(must(delivery.events[0], "Delivery must hold an event"));
     this.topic = event.topic;
@@ -333,7 +333,7 @@ class LocalEvent implements TakenEvent {
   /**
    * Settles the event. If `outcomeOf` throws, the promise rejects and the event stays unsettled.
    */
-  async #settle(outcomeOf: () => Outcome): Promise<void> {
+  async #settle(outcomeOf: () => DeliveryOutcome): Promise<void> {
     const outcome = outcomeOf();
     const { responses } = this.#model;
     // Inside a transaction callback, settle() fails the transaction and leaves the event unsettled.

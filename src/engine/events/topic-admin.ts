@@ -3,11 +3,11 @@ import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { nearestName, slipFor } from "../../base/nearest-name.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { firstSequence } from "../../models/events/topics/fired.ts";
+import { firstFiredSequence } from "../../models/events/topics/fired.ts";
 import { endOffset } from "../../models/events/topics/partition-checkpoint.ts";
 import type { Partition } from "../../models/events/topics/partition.ts";
 import { blockKeyOffset } from "../../models/events/topics/rows.ts";
-import { nameOf, namespaceOf } from "../../models/events/messages/topic-ref.ts";
+import { topicRefName, namespaceOf } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -75,7 +75,7 @@ export class TopicAdmin {
 
   /** Returns a "did you mean" warning if the topic does not exist but a similar name does. */
   mistyped(ref: TopicRef, isVisible: TopicVisibility = isAny): string | undefined {
-    const name = nameOf(ref);
+    const name = topicRefName(ref);
     // Short names such as "t1" and "s1" all look similar, so they get no hint.
     if (name.length < HINT_LETTERS_MIN) return undefined;
     const nearest = nearestName(name, this.#typoCandidates(ref, isVisible));
@@ -88,7 +88,7 @@ export class TopicAdmin {
    * would report success while leaving the intended topic untouched.
    */
   refuseMistyped(ref: TopicRef, isVisible: TopicVisibility = isAny): void {
-    const name = nameOf(ref);
+    const name = topicRefName(ref);
     const meant = slipFor(name, this.#typoCandidates(ref, isVisible));
     if (meant === undefined) return;
     throw new CronosError(
@@ -139,7 +139,7 @@ export class TopicAdmin {
     for (const at of partition.positions) ready = Math.max(ready, at.waiting);
     if (partition.positions.size > 0) return ready;
     // Without a group, every fired event is ready, except those that retention has already removed.
-    return partition.nextSequence - firstSequence(this.#shard.tip, partition);
+    return partition.nextSequence - firstFiredSequence(this.#shard.tip, partition);
   }
 
   #partitionInfo(partition: Partition): PartitionInfo {

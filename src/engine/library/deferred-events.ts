@@ -4,7 +4,7 @@
  */
 import { isBytes } from "../../base/any-realm.ts";
 import { textOfNumber } from "../../base/number-text.ts";
-import type { Outcome } from "../../models/events/deliveries/settler.ts";
+import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
 import { checkBatchEventCount } from "../events/batch-parts.ts";
 import type { AnyEventInput, EventSelector } from "../events/events-api.ts";
 import type { DeliveryRef } from "../events/events-scope-api.ts";
@@ -26,7 +26,7 @@ export function deferredEvents(parts: DeferredEventsParts): RemoteTransactionEve
   const defer = async (change: EventChange, bytes = 0): Promise<void> => {
     parts.atCommit(change, EVENT_ROWS_BYTES + bytes);
   };
-  const settle = (delivery: DeliveryRef, outcome: Outcome): Promise<void> => {
+  const settle = (delivery: DeliveryRef, outcome: DeliveryOutcome): Promise<void> => {
     const deliveryId = typeof delivery === "string" ? delivery : delivery.deliveryId;
     return defer({ kind: "settle", deliveryId, outcome }, outcome.ok ? outcome.result?.length : 0);
   };

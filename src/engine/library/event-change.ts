@@ -3,14 +3,14 @@ import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { AnyEventInput, EventSelector, PublishOptions } from "../events/events-api.ts";
 import type { EventsScope } from "../events/events-scope-api.ts";
 import type { BatchInput } from "../events/results-api.ts";
-import type { Outcome } from "../../models/events/deliveries/settler.ts";
+import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
 
 export type EventChange =
   | { readonly kind: "publish"; readonly event: AnyEventInput; readonly options: PublishOptions }
   | { readonly kind: "batch"; readonly batch: BatchInput }
   | { readonly kind: "cancel"; readonly selector: EventSelector }
   | { readonly kind: "reschedule"; readonly selector: EventSelector; readonly at: number }
-  | { readonly kind: "settle"; readonly deliveryId: string; readonly outcome: Outcome };
+  | { readonly kind: "settle"; readonly deliveryId: string; readonly outcome: DeliveryOutcome };
 
 export function applyEventChange(events: EventsScope, change: EventChange): unknown {
   switch (change.kind) {
@@ -27,7 +27,7 @@ export function applyEventChange(events: EventsScope, change: EventChange): unkn
   }
 }
 
-export function settleDeliveryIn(events: EventsScope, id: string, outcome: Outcome): void {
+export function settleDeliveryIn(events: EventsScope, id: string, outcome: DeliveryOutcome): void {
   if (outcome.ok) return events.ack(id, outcome);
   const { error, delayMs, stack, isFinal: final, isPostponed = false } = outcome;
   if (isPostponed) return events.postpone(id, delayMs ?? 0);

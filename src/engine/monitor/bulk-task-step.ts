@@ -2,16 +2,16 @@
 import { CronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { Place } from "../../models/events/dedup/find-event.ts";
+import type { EventLocation } from "../../models/events/dedup/find-event.ts";
 import { changeDeadLetter } from "../../models/events/groups/dead-letters.ts";
 import { scheduleTime } from "../../models/events/messages/schedule-time.ts";
-import { idOf } from "../../models/events/messages/stored-event.ts";
-import { scanDeadSlice } from "../../models/events/monitor/dead-scan.ts";
-import type { FoundLetter } from "../../models/events/monitor/dead-scan.ts";
-import { scanSlice } from "../../models/events/monitor/event-scan.ts";
-import type { Found } from "../../models/events/monitor/event-scan.ts";
+import { eventIdOf } from "../../models/events/messages/stored-event.ts";
+import { scanDeadLetterSlice } from "../../models/events/monitor/dead-scan.ts";
+import type { DeadLetterMatch } from "../../models/events/monitor/dead-scan.ts";
+import { scanEventSlice } from "../../models/events/monitor/event-scan.ts";
+import type { EventScanMatch } from "../../models/events/monitor/event-scan.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
-import { movedAway } from "../../models/events/topics/topic.ts";
+import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { deleteKey } from "../../models/keys/generic.ts";
 import { scanKeySlice } from "../../models/keys/key-levels.ts";
 import type { ListedKey, Taking } from "../../models/keys/key-levels.ts";
@@ -115,7 +115,7 @@ class StepBatch {
     if (this.count >= this.#countMax || (isNew && this.#bytes >= this.#bytesMax)) return false;
     this.#holders.add(holder);
     if (isNew) this.#bytes += holder.length;
-    if (this.sample.length < SAMPLE_IDS) this.sample.push(idOf(event));
+    if (this.sample.length < SAMPLE_IDS) this.sample.push(eventIdOf(event));
     this.count++;
     return true;
   }
@@ -147,7 +147,7 @@ function stepOf(parts: BulkTaskStepParts, stepping: Stepping): Stepped {
   if (topic === undefined) {
     throw new CronosError("NOT_FOUND", `Topic ${task.filter.topic} was deleted`);
   }
-  if (topic.away !== undefined) throw movedAway(topic.name);
+  if (topic.away !== undefined) throw topicMovedError(topic.name);
   return (isDeadLetterTask(task) ? lettersStep : eventsStep)(parts, topic, stepping);
 }
 
@@ -188,8 +188,8 @@ function eventsStep(
   const states = filter.states ?? unfinishedStates;
   const scan = eventScan(model, topic, { ...filter, states, order: "life" });
   if (scan === undefined) throw new CronosError("NOT_FOUND", `Group ${filter.group} was deleted`);
-  const places: Place[] = [];
-  const take = ({ event }: Found): boolean => {
+  const places: EventLocation[] = [];
+  const take = ({ event }: EventScanMatch): boolean => {
     const { bytes, start, end } = event;
     // The scan may encounter an event again after this task has rescheduled it.
     const isThere = action === "move" && scheduleTime(bytes, start, end) === at;
@@ -198,7 +198,7 @@ function eventsStep(
     places.push(event);
     return true;
   };
-  const { scanned, next } = scanSlice(shard.tip, scan, {
+  const { scanned, next } = scanEventSlice(shard.tip, scan, {
     open: model.dispatcher.open,
     cursor,
     take,
@@ -221,12 +221,12 @@ function lettersStep(parts: MonitorParts, topic: Topic, { task, batch }: Steppin
   const groups = matchingGroups(model, [topic], filter);
   requireDeadLettersIndexed(groups);
   const to = Math.min(filter.to ?? Infinity, cutoffOf(task) + 1);
-  const letters: FoundLetter[] = [];
-  const take = (letter: FoundLetter): boolean => {
+  const letters: DeadLetterMatch[] = [];
+  const take = (letter: DeadLetterMatch): boolean => {
     const { event } = letter.failed;
     return batch.add(event, event) && letters.push(letter) > 0;
   };
-  const slice = scanDeadSlice(shard.tip, deadLetterScan(groups, { ...filter, to }, false), {
+  const slice = scanDeadLetterSlice(shard.tip, deadLetterScan(groups, { ...filter, to }, false), {
     cursor,
     take,
   });

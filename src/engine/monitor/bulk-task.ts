@@ -10,7 +10,7 @@
 import { invalid } from "../../base/invalid-argument.ts";
 import type { Key } from "../../base/key.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
-import type { DeadCursor } from "../../models/events/monitor/dead-scan.ts";
+import type { DeadLetterCursor } from "../../models/events/monitor/dead-scan.ts";
 import type { ScanCursor } from "../../models/events/monitor/event-scan.ts";
 import type { EventsApi, EventState } from "../events/events-api.ts";
 import type { EventFilter } from "./filter.ts";
@@ -71,7 +71,7 @@ export interface BulkTaskRow extends BulkTask {
   readonly topicId?: number | undefined;
   readonly keys?: Key | undefined;
   readonly events?: ScanCursor | undefined;
-  readonly letters?: DeadCursor | undefined;
+  readonly letters?: DeadLetterCursor | undefined;
   /**
    * For a divided topic, its partitions' shards when the task began, and how many shards are
    * finished.

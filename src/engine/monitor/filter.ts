@@ -4,8 +4,8 @@ import { keyU48Max } from "../../base/key.ts";
 import type { EventState } from "../../models/events/changes/event-state.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import type { Group } from "../../models/events/groups/group.ts";
-import { refuseSeconds } from "../../models/events/messages/time-in-seconds.ts";
-import type { DeadScan } from "../../models/events/monitor/dead-scan.ts";
+import { rejectTimeInSeconds } from "../../models/events/messages/time-in-seconds.ts";
+import type { DeadLetterScan } from "../../models/events/monitor/dead-scan.ts";
 import { contentMatcher } from "../../models/events/monitor/event-filter.ts";
 import type { ContentFilter } from "../../models/events/monitor/event-filter.ts";
 import { eventStates } from "../../models/events/monitor/event-scan.ts";
@@ -38,7 +38,7 @@ export function checkTimeRange(times: Pick<EventFilter, "from" | "to">, now: num
   for (const name of ["from", "to"] as const) {
     const time = times[name];
     if (time === undefined) continue;
-    refuseSeconds(`Time ${name}`, time, now);
+    rejectTimeInSeconds(`Time ${name}`, time, now);
     if (time < 0 || time >= keyU48Max) throw invalid(name, time, "Unix ms from 1970 to 10888");
   }
   const { from = 0, to = Infinity } = times;
@@ -63,7 +63,7 @@ export function deadLetterScan(
   groups: readonly Group[],
   filter: EventFilter,
   reverse: boolean,
-): DeadScan {
+): DeadLetterScan {
   const { from = 0, to = keyU48Max + 1, error, pattern } = filter;
   return { groups, from, to, error, pattern, matches: contentMatcher(filter), reverse };
 }

@@ -7,7 +7,7 @@ import { globPrefix } from "../../base/glob.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
-import { PageRoom } from "../../models/events/topics/page-size.ts";
+import { PageByteBudget } from "../../models/events/topics/page-size.ts";
 import { levelOf, neighbourOf, placeOf, scanKeySlice } from "../../models/keys/key-levels.ts";
 import type { KeyScan, KeySlice, ListedKey, Taking } from "../../models/keys/key-levels.ts";
 import { Keyspace, LONG_BYTES } from "../../models/keys/rows.ts";
@@ -80,7 +80,7 @@ class Page {
   readonly levels: Key[] = [];
   readonly items: ListedKey[] = [];
   isFull = false;
-  readonly #room = new PageRoom();
+  readonly #room = new PageByteBudget();
   readonly #prefix: Key;
   readonly #separator: Key;
   readonly #limit: number;

@@ -8,8 +8,8 @@ import type { TestContext } from "node:test";
 import { seeds } from "../../../test/support/torture.ts";
 import { EngineFixture } from "../../../test/support/engine-fixture.ts";
 import type { Inbox } from "../../../test/support/engine-fixture.ts";
-import { whereabouts } from "../../models/events/monitor/event-life.ts";
-import type { EventWhereabouts } from "../../models/events/monitor/event-life.ts";
+import { inspectStoredEvent } from "../../models/events/monitor/event-life.ts";
+import type { EventInspection } from "../../models/events/monitor/event-life.ts";
 import { eventStates } from "../../models/events/monitor/event-scan.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { EventState, StoredEvent } from "../events/events-api.ts";
@@ -118,7 +118,7 @@ class World {
   }
 
   /** The remains of earlier events with this id that became dead letters. */
-  #onceDead(id: string): EventWhereabouts[] {
+  #onceDead(id: string): EventInspection[] {
     const { shard, model } = this.db.engine.shardParts.topics;
     const stored = model.catalog.find(topic);
     assert.ok(stored !== undefined);
@@ -126,7 +126,7 @@ class World {
     const parts = { groups: sharedGroups(model, stored), open, clock: this.db.clock };
     return [...this.#deadLetters.values()].flatMap(({ id: own, partition: number, offset }) => {
       const partition = own === id ? stored.partitionAt(number) : undefined;
-      return (partition && whereabouts(shard.tip, { partition, offset }, parts)) ?? [];
+      return (partition && inspectStoredEvent(shard.tip, { partition, offset }, parts)) ?? [];
     });
   }
 

@@ -5,7 +5,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
-import type { Watcher } from "../../models/events/history/topic-watchers.ts";
+import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
 import { contentMatcher } from "../../models/events/monitor/event-filter.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
@@ -117,7 +117,7 @@ export class Monitor {
   }
 
   /** Reports the topic's events as they fire and settle. Returns a function that stops watching. */
-  watch(topic: string, watcher: Watcher): () => void {
+  watch(topic: string, watcher: EventWatcher): () => void {
     this.#viewer.require("replay", topic);
     return this.#parts.reads().watch(this.#viewer.topic(topic).id, watcher);
   }

@@ -2,9 +2,9 @@
 import type { Key } from "../../base/key.ts";
 import { nextInstant } from "../../models/events/schedules/cron.ts";
 import { pastRuns } from "../../models/events/schedules/past-runs.ts";
-import type { Run } from "../../models/events/schedules/past-runs.ts";
+import type { PastRun } from "../../models/events/schedules/past-runs.ts";
 import { readSchedule } from "../../models/events/schedules/schedules.ts";
-import { answerBytes, PageRoom } from "../../models/events/topics/page-size.ts";
+import { eventResponseBytes, PageByteBudget } from "../../models/events/topics/page-size.ts";
 import { scheduleKey, scheduleKeyName, scheduleKeyTopic } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -36,14 +36,14 @@ export interface SchedulesPage<Item> {
   readonly total: number;
 }
 
-export type LastRun = Pick<Run, "at" | "outcome">;
+export type LastRun = Pick<PastRun, "at" | "outcome">;
 export type ListedSchedule = Schedule & { readonly lastRun?: LastRun };
 
 export interface ScheduleRuns {
   readonly topic: string;
   readonly name: string;
   /** The runs, oldest first. */
-  readonly runs: readonly Run[];
+  readonly runs: readonly PastRun[];
   /** True if the time range contains more runs than are listed. */
   readonly isCut: boolean;
 }
@@ -60,9 +60,9 @@ export function listSchedules(
   topics: readonly Topic[],
   query: SchedulesQuery,
 ): Promise<SchedulesPage<ListedSchedule>> {
-  const room = new PageRoom();
+  const room = new PageByteBudget();
   return pageOf(parts, { topics, query }, (schedule, key) => {
-    const fits = room.take(answerBytes({ ...schedule, id: schedule.name }));
+    const fits = room.take(eventResponseBytes({ ...schedule, id: schedule.name }));
     return fits ? withLastRun(parts.shard.tip, schedule, key) : undefined;
   });
 }
@@ -108,8 +108,8 @@ export function mergeSchedulePages<Item extends Pick<Schedule, "topic" | "name">
 
 type SomeRuns = Pick<ScheduleRuns, "runs" | "isCut">;
 
-function runsBefore(latestFirst: Generator<Run, boolean>, from: number): SomeRuns {
-  const runs: Run[] = [];
+function runsBefore(latestFirst: Generator<PastRun, boolean>, from: number): SomeRuns {
+  const runs: PastRun[] = [];
   for (;;) {
     const next = latestFirst.next();
     if (next.done === true) return { runs, isCut: next.value };
@@ -124,7 +124,7 @@ function plannedRuns(
   { from, to }: Pick<ScheduleRunsQuery, "from" | "to">,
 ): SomeRuns {
   const { nextAt } = schedule;
-  const runs: Run[] = [];
+  const runs: PastRun[] = [];
   let at = nextAt === undefined || nextAt >= from ? nextAt : nextInstant(schedule, from - 1);
   for (; at !== undefined && at < to; at = nextInstant(schedule, at)) {
     if (runs.length === RUNS_MAX) return { runs, isCut: true };

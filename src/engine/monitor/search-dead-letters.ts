@@ -3,8 +3,8 @@
  */
 import type { Group } from "../../models/events/groups/group.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
-import { scanDeadSlice } from "../../models/events/monitor/dead-scan.ts";
-import type { DeadCursor, FoundLetter } from "../../models/events/monitor/dead-scan.ts";
+import { scanDeadLetterSlice } from "../../models/events/monitor/dead-scan.ts";
+import type { DeadLetterCursor, DeadLetterMatch } from "../../models/events/monitor/dead-scan.ts";
 import type { DeadLetter } from "../events/events-api.ts";
 import { TimeBudget } from "./budget.ts";
 import type { MonitorParts } from "./budget.ts";
@@ -38,7 +38,7 @@ export interface DeadLetterErrorSummary {
 
 export interface DeadLetterPage extends SearchPage<WithPayloadSize<DeadLetter>> {
   /** The scan position of each item. */
-  readonly places: readonly DeadCursor[];
+  readonly places: readonly DeadLetterCursor[];
 }
 
 export async function searchDeadLetters(
@@ -49,8 +49,8 @@ export async function searchDeadLetters(
   requireDeadLettersIndexed(groups);
   const scan = deadLetterScan(groups, query, query.order !== "oldest");
   const page = new PageItems<DeadLetter>(query);
-  const places: DeadCursor[] = [];
-  const take = (found: FoundLetter): boolean => {
+  const places: DeadLetterCursor[] = [];
+  const take = (found: DeadLetterMatch): boolean => {
     const { failed, group, partition, offset } = found;
     const textBytes = Buffer.byteLength(failed.error) + Buffer.byteLength(failed.stack ?? "");
     if (!page.add(deadLetterOf(found), textBytes)) return false;
@@ -61,7 +61,7 @@ export async function searchDeadLetters(
     query.after === undefined ? undefined : decodePageToken(query.after, isDeadLetterCursor);
   let scanned = 0;
   for (;;) {
-    const slice = scanDeadSlice(parts.shard.tip, scan, { cursor, take });
+    const slice = scanDeadLetterSlice(parts.shard.tip, scan, { cursor, take });
     scanned += slice.scanned;
     cursor = slice.next;
     if (slice.isOver) return { items: page.items, places, scanned, complete: true };
@@ -88,14 +88,14 @@ export function mostFrequentErrors(
   return errors.toSorted((a, b) => b.count - a.count || b.lastAt - a.lastAt).slice(0, ERRORS_MAX);
 }
 
-export function deadLetterOf({ group, partition, offset, failed }: FoundLetter): DeadLetter {
+export function deadLetterOf({ group, partition, offset, failed }: DeadLetterMatch): DeadLetter {
   const { event: bytes, createdAt, failures, error, stack, deadAt } = failed;
   const event = decodeEvent({ bytes, partition, offset, createdAt });
   const letter = { ...event, group: group.name, attempts: failures, lastError: error, deadAt };
   return stack === undefined ? letter : { ...letter, stack };
 }
 
-export function isDeadLetterCursor(value: unknown): value is DeadCursor {
+export function isDeadLetterCursor(value: unknown): value is DeadLetterCursor {
   const { time, group, partition } = positionMaxima;
   return areBoundedIntegers(value, [time, group, partition, time]);
 }

@@ -2,17 +2,17 @@
  * Searches for events that match a filter. A page has as many as are found within the time budget.
  */
 import type { EventState } from "../../models/events/changes/event-state.ts";
-import { findById } from "../../models/events/dedup/find-event.ts";
+import { findEventsById } from "../../models/events/dedup/find-event.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
-import { whereabouts } from "../../models/events/monitor/event-life.ts";
-import { rankOf, scanSlice } from "../../models/events/monitor/event-scan.ts";
+import { inspectStoredEvent } from "../../models/events/monitor/event-life.ts";
+import { cursorSortKey, scanEventSlice } from "../../models/events/monitor/event-scan.ts";
 import type {
   EventScan,
-  Found,
+  EventScanMatch,
   ScanCursor,
-  Slice,
+  EventScanSlice,
 } from "../../models/events/monitor/event-scan.ts";
-import { answerBytes, PageRoom } from "../../models/events/topics/page-size.ts";
+import { eventResponseBytes, PageByteBudget } from "../../models/events/topics/page-size.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { pageLimit } from "../common/page.ts";
 import type { Page, StoredEvent } from "../events/events-api.ts";
@@ -59,7 +59,7 @@ export type FoundEvent = WithPayloadSize<Stated>;
 export class PageItems<Event extends StoredEvent> {
   readonly items: WithPayloadSize<Event>[] = [];
   isFull = false;
-  readonly #room = new PageRoom();
+  readonly #room = new PageByteBudget();
   readonly #limit: number;
   readonly #payloadBytesMax: number;
 
@@ -74,7 +74,7 @@ export class PageItems<Event extends StoredEvent> {
     const payload = Buffer.from(event.payload.subarray(0, this.#payloadBytesMax));
     const item = { ...event, payload, payloadBytes: event.payload.length };
     const isTaken =
-      this.items.length < this.#limit && this.#room.take(answerBytes(item) + moreBytes);
+      this.items.length < this.#limit && this.#room.take(eventResponseBytes(item) + moreBytes);
     if (isTaken) this.items.push(item);
     else this.isFull = true;
     return isTaken;
@@ -98,7 +98,7 @@ export async function searchEvents(
   const [firstTopic, ...firstCursor] =
     query.after === undefined ? (["", 0] as const) : decodePageToken(query.after, isPosition);
   const budget = new TimeBudget(parts);
-  const take = (found: Found, behind: ScanCursor): boolean => {
+  const take = (found: EventScanMatch, behind: ScanCursor): boolean => {
     const isTaken = page.add(foundEvent(found));
     if (isTaken) query.onFound?.(behind);
     return isTaken;
@@ -114,10 +114,10 @@ export async function searchEvents(
         const next = encodePageToken([topic.name, ...cursor]);
         return { items: page.items, next, scanned, complete: page.isFull || page.hasLimit };
       }
-      const known: Slice | false =
+      const known: EventScanSlice | false =
         cursor.length === 1 && cursor[0] === 0 && findByIndex(parts, scan, { id: query.id, page });
-      const slice: Slice =
-        known || scanSlice(shard.tip, scan, { open: model.dispatcher.open, cursor, take });
+      const slice: EventScanSlice =
+        known || scanEventSlice(shard.tip, scan, { open: model.dispatcher.open, cursor, take });
       scanned += slice.scanned;
       cursor = slice.next;
       isInTime = await budget.goOn();
@@ -150,7 +150,7 @@ export async function searchLocalPartitions(
   const page = await searchEvents(parts, [topic], { ...query, onFound });
   const scan = eventScan(parts.model, topic, { ...query, order: query.order ?? "oldest" });
   const ranked = (cursor: ScanCursor): RankedPosition => {
-    const rank = scan === undefined ? "" : rankOf(scan, cursor);
+    const rank = scan === undefined ? "" : cursorSortKey(scan, cursor);
     return { rank, token: encodePageToken([topic.name, ...cursor]) };
   };
   const [, ...next] = page.next === undefined ? [] : decodePageToken(page.next, isPosition);
@@ -165,14 +165,15 @@ function findByIndex(
   { shard: { tip, now }, model, clock }: MonitorParts,
   scan: EventScan,
   { id, page }: { readonly id: string | undefined; readonly page: PageItems<Stated> },
-): Slice | false {
+): EventScanSlice | false {
   if (id === undefined) return false;
   const { topic, groups, group, states, from, to, matches } = scan;
-  const { places, hasMore } = findById({ tip, view: tip }, model.dedup.index, { topic, id });
+  const { places, hasMore } = findEventsById({ tip, view: tip }, model.dedup.index, { topic, id });
   const mayBeForgotten = places.length === 0 && topic.createdAt + topic.settings.dedupTtlMs <= now;
   if (hasMore || mayBeForgotten || places.length > 1) return false;
   const [place] = places;
-  const found = place && whereabouts(tip, place, { groups, open: model.dispatcher.open, clock });
+  const found =
+    place && inspectStoredEvent(tip, place, { groups, open: model.dispatcher.open, clock });
   const over = { scanned: places.length, next: undefined };
   if (found === undefined || found.dueAt < from || found.dueAt >= to) return over;
   const own = found.groups.find((each) => each.group === group?.name);
@@ -182,7 +183,7 @@ function findByIndex(
   return page.add({ ...found.event, state, dueAt: found.dueAt }) ? over : { scanned: 0, next: [0] };
 }
 
-function foundEvent({ event, state }: Found): Stated {
+function foundEvent({ event, state }: EventScanMatch): Stated {
   const { bytes, start, end, partition, offset, createdAt, due } = event;
   const source = {
     bytes: bytes.subarray(start, end),

@@ -2,10 +2,10 @@
 import type { Group, Member } from "../../models/events/groups/group.ts";
 import {
   backlogOf,
-  earliest,
+  earliestTime,
   nextDueOf,
   partitionBacklog,
-  unservedBacklog,
+  backlogWithoutGroups,
 } from "../../models/events/monitor/backlog.ts";
 import type { Backlog } from "../../models/events/monitor/backlog.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
@@ -85,7 +85,7 @@ export function topicStatus(parts: MonitorParts, topic: Topic): TopicStatus {
   const { partitions } = topic;
   const groups = sharedGroups(parts.model, topic).map((group) => groupStatus(parts, group));
   const all: readonly Backlog[] =
-    groups.length > 0 ? groups : [unservedBacklog(parts.shard.tip, partitions)];
+    groups.length > 0 ? groups : [backlogWithoutGroups(parts.shard.tip, partitions)];
   const most = (name: "waiting" | "retrying" | "out"): number => {
     return all.reduce((max, each) => Math.max(max, each[name]), 0);
   };
@@ -95,8 +95,8 @@ export function topicStatus(parts: MonitorParts, topic: Topic): TopicStatus {
     retrying: most("retrying"),
     out: most("out"),
     dead: all.reduce((sum, { dead }) => sum + dead, 0),
-    oldestDueAt: earliest(all.map(({ oldestDueAt }) => oldestDueAt)),
-    nextDueAt: earliest(partitions.map((each) => nextDueOf(parts.shard.tip, each))),
+    oldestDueAt: earliestTime(all.map(({ oldestDueAt }) => oldestDueAt)),
+    nextDueAt: earliestTime(partitions.map((each) => nextDueOf(parts.shard.tip, each))),
     published: partitions.reduce((sum, { nextOffset }) => sum + nextOffset, 0),
     fired: partitions.reduce((sum, { nextSequence }) => sum + nextSequence, 0),
     groups: groups.length,

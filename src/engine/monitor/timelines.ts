@@ -1,6 +1,6 @@
 /** Builds histograms of events by due time, for one or more topics. */
 import { FiredTimes } from "../../models/events/monitor/fired-times.ts";
-import { deadTally, dueTallies } from "../../models/events/monitor/tallies.ts";
+import { deadLetterTally, dueTallies } from "../../models/events/monitor/tallies.ts";
 import { binEdges } from "../../models/events/monitor/time-bins.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
 import { timelineOf } from "../../models/events/monitor/timeline.ts";
@@ -44,7 +44,7 @@ export class TimelineReader {
     const { shard, clock, model } = this.#parts;
     const budget = new TimeBudget(this.#parts, REQUEST_MS_MAX);
     const groups = topics.flatMap((topic) => sharedGroups(model, topic));
-    const tallies = [...topics.flatMap(dueTallies), ...groups.map(deadTally)];
+    const tallies = [...topics.flatMap(dueTallies), ...groups.map(deadLetterTally)];
     const isCounted = await this.#tallies.read(tallies, new TimeBudget(this.#parts));
     const now = at ?? clock.now();
     const edges = binEdges(axis, now);

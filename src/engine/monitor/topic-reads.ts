@@ -2,13 +2,13 @@
  * The monitor's reads that run on a topic's own shard. Arguments and results are plain data, so
  * they can cross processes. The caller checks permissions. Deleted topics are skipped.
  */
-import { findById } from "../../models/events/dedup/find-event.ts";
-import type { Watcher } from "../../models/events/history/topic-watchers.ts";
-import { whereabouts } from "../../models/events/monitor/event-life.ts";
-import type { EventWhereabouts } from "../../models/events/monitor/event-life.ts";
-import { deadTally } from "../../models/events/monitor/tallies.ts";
+import { findEventsById } from "../../models/events/dedup/find-event.ts";
+import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
+import { inspectStoredEvent } from "../../models/events/monitor/event-life.ts";
+import type { EventInspection } from "../../models/events/monitor/event-life.ts";
+import { deadLetterTally } from "../../models/events/monitor/tallies.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
-import type { TimedNote } from "../../models/events/topics/note.ts";
+import type { TimedHistoryNote } from "../../models/events/topics/note.ts";
 import { scheduleKey } from "../../models/events/topics/rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { Schedule } from "../events/events-api.ts";
@@ -56,9 +56,9 @@ export type TopicSchedule = readonly [topicId: number, schedule: Schedule];
 
 export interface EventDetails {
   /** The event's current state, or undefined if it was cancelled or removed by retention. */
-  readonly whereabouts: EventWhereabouts | undefined;
+  readonly whereabouts: EventInspection | undefined;
   /** The event's history entries, oldest first. */
-  readonly history: readonly TimedNote[];
+  readonly history: readonly TimedHistoryNote[];
 }
 
 export interface DeadLetterErrors {
@@ -81,7 +81,7 @@ export interface TopicReads {
   /** Throws NOT_FOUND if the filter names a topic and a group that the topic does not have. */
   checkGroup(ids: TopicIds, filter: GroupFilter): Promise<void>;
   /** Reports the topic's events as they fire and settle. Returns a function that stops watching. */
-  watch(topicId: number, watcher: Watcher): () => void;
+  watch(topicId: number, watcher: EventWatcher): () => void;
 }
 
 /** The calls that the monitor's background work makes to other shards. */
@@ -148,9 +148,10 @@ export class LocalTopicReads implements TopicReads {
     const { tip } = shard;
     // Retention may have removed the event and left only its dead letter.
     const place =
-      stored ?? findById({ tip, view: tip }, model.dedup.index, { topic, id }).places.at(-1);
+      stored ?? findEventsById({ tip, view: tip }, model.dedup.index, { topic, id }).places.at(-1);
     const groups = sharedGroups(model, topic);
-    const found = place && whereabouts(tip, place, { groups, open: model.dispatcher.open, clock });
+    const found =
+      place && inspectStoredEvent(tip, place, { groups, open: model.dispatcher.open, clock });
     const { rows, recentAcks } = model.history;
     const acks = found ? groups.flatMap((group) => recentAcks.find(group, found.event) ?? []) : [];
     const notes = [...rows.read(tip, topic, { id, limit: HISTORY_NOTES_MAX }), ...acks];
@@ -166,7 +167,10 @@ export class LocalTopicReads implements TopicReads {
   async deadErrors(ids: TopicIds, filter: GroupFilter) {
     const groups = matchingGroups(this.#parts.model, this.#find(ids), filter);
     const dying = groups.filter(({ deadLetters }) => deadLetters > 0);
-    const isCounted = await this.#tallies.read(dying.map(deadTally), new TimeBudget(this.#parts));
+    const isCounted = await this.#tallies.read(
+      dying.map(deadLetterTally),
+      new TimeBudget(this.#parts),
+    );
     const complete = isCounted && dying.every(({ isIndexed }) => isIndexed);
     return { errors: summarizeDeadLetterErrors(dying), complete };
   }
@@ -189,7 +193,7 @@ export class LocalTopicReads implements TopicReads {
     if (filter.topic !== undefined) matchingGroups(this.#parts.model, this.#find(ids), filter);
   }
 
-  watch(topicId: number, watcher: Watcher): () => void {
+  watch(topicId: number, watcher: EventWatcher): () => void {
     const [topic] = this.#find([topicId]);
     return topic === undefined ? () => {} : this.#parts.model.history.watchers.add(topic, watcher);
   }

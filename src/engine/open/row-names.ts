@@ -13,7 +13,7 @@ import {
   scopedTopicPrefix,
   topicPrefix,
 } from "../../models/events/topics/rows.ts";
-import { nameOf } from "../../models/events/messages/topic-ref.ts";
+import { topicRefName } from "../../models/events/messages/topic-ref.ts";
 import { collectionId } from "../../models/keys/header.ts";
 import { typeRowOf } from "../../models/keys/key-types.ts";
 import { elementKind, Keyspace } from "../../models/keys/rows.ts";
@@ -75,7 +75,8 @@ function findTopicName(view: ReadView, id: number): string | undefined {
   for (const prefix of [topicPrefix, scopedTopicPrefix]) {
     for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
       if (looked++ > ROWS_MAX) return undefined;
-      if (readJson<{ readonly id: number }>(value).id === id) return nameOf(readTopicKey(key));
+      if (readJson<{ readonly id: number }>(value).id === id)
+        return topicRefName(readTopicKey(key));
     }
   }
   return undefined;

@@ -11,7 +11,7 @@ import { PermanentError } from "../../base/permanent-error.ts";
 import { checkId } from "../../engine/events/batch-queries.ts";
 import type { EventDelivery } from "../../engine/events/events-api.ts";
 import type { DatabaseClock } from "../../engine/library/database-api.ts";
-import { HELD_AT } from "../../models/events/messages/schedule-time.ts";
+import { HELD_EVENT_DUE_TIME } from "../../models/events/messages/schedule-time.ts";
 import { afterPromises } from "../../ports/machine-time.ts";
 import type { Awaitable, JobStore, Writer } from "../job-store.ts";
 import { allOf, andThen } from "../job-store.ts";
@@ -209,7 +209,9 @@ export class Execution {
     const suspend = (tx: Writer): Awaitable<boolean> => {
       this.#isSuspended = !(runner.hasNews && mayAdvance);
       if (!this.#isSuspended) return false;
-      const at = runner.hasNews ? tx.now : Math.min(Math.max(runner.nextAt, tx.now), HELD_AT);
+      const at = runner.hasNews
+        ? tx.now
+        : Math.min(Math.max(runner.nextAt, tx.now), HELD_EVENT_DUE_TIME);
       const changes = allOf<unknown>([
         history.write(tx, { state: at > tx.now ? "waiting" : "running" }),
         tx.events.ack(event),

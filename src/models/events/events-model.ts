@@ -17,44 +17,48 @@ import type { DerivedState } from "../../shard/shard-options.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { Successors } from "./publish/successors.ts";
+import { SuccessorTracker } from "./publish/successors.ts";
 import { EventResults } from "./results/event-results.ts";
-import { Alarm, elapsedTime } from "./timing/alarm.ts";
+import { Alarm, monotonicAlarmTime } from "./timing/alarm.ts";
 import { Catalog } from "./topics/catalog.ts";
 import { Consumers } from "./deliveries/consumers.ts";
 import { DeliveryResponses } from "./deliveries/delivery-responses.ts";
-import { DedupKeeper } from "./dedup/dedup-keeper.ts";
+import { DedupMaintenance } from "./dedup/dedup-keeper.ts";
 import type { DispatchListener } from "./deliveries/dispatcher.ts";
 import { Dispatcher } from "./deliveries/dispatcher.ts";
 import { EventChanges } from "./changes/event-changes.ts";
 import { EventList } from "./messages/event-list.ts";
-import type { Place } from "./dedup/find-event.ts";
-import { settleDiedInWork } from "./deliveries/died-in-work.ts";
+import type { EventLocation } from "./dedup/find-event.ts";
+import { settleAfterCrash } from "./deliveries/died-in-work.ts";
 import type { FiredSpan } from "./topics/due-span.ts";
-import { InWork } from "./deliveries/in-work.ts";
-import { Firing } from "./publish/firing.ts";
+import { WorkMarkFile } from "./deliveries/in-work.ts";
+import { FiringScheduler } from "./publish/firing.ts";
 import type { Delivery, Group } from "./groups/group.ts";
 import { Groups } from "./groups/groups.ts";
 import { Leases } from "./deliveries/leases.ts";
 import { LongReads } from "./topics/long-reads.ts";
 import type { EventsListener } from "./topics/listener.ts";
 import { OpenDeliveries } from "./deliveries/open-deliveries.ts";
-import type { PublishHow, PublishOutcome } from "./publish/publish.ts";
+import type { PublisherOptions, PublishOutcome } from "./publish/publish.ts";
 import { Publisher } from "./publish/publish.ts";
-import { findUnindexed, publishInPlace } from "./publish/replacement.ts";
-import type { Replacement, ReplacementParts, ReplacingEvents } from "./publish/replacement.ts";
+import { findUnindexedEvents, publishReplacing } from "./publish/replacement.ts";
+import type {
+  ReplacementResult,
+  ReplacementParts,
+  ReplacementRequest,
+} from "./publish/replacement.ts";
 import type { OccurrenceEvent } from "./schedules/schedule.ts";
 import type { ExtraOccurrence } from "./schedules/schedules.ts";
 import { OverlapCheck } from "./schedules/overlap-check.ts";
 import { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import { RetentionRunner } from "./retention/retention-runner.ts";
-import { cancelledReason, unanswered } from "./groups/unanswered.ts";
-import { deliveryKeyKey } from "./topics/rows.ts";
-import type { Outcome } from "./deliveries/settler.ts";
-import { Settler } from "./deliveries/settler.ts";
-import { storeRefunds } from "./deliveries/start-records.ts";
+import { cancelledReason, noResponseErrors } from "./groups/unanswered.ts";
+import { deliverySecretKey } from "./topics/rows.ts";
+import type { DeliveryOutcome } from "./deliveries/settler.ts";
+import { DeliverySettler } from "./deliveries/settler.ts";
+import { storeRateRefunds } from "./deliveries/start-records.ts";
 import { restoreLostIds } from "./retention/lost-ids.ts";
-import { OldIds } from "./retention/old-ids.ts";
+import { DedupExpiry } from "./retention/old-ids.ts";
 import type { Partition } from "./topics/partition.ts";
 import { namespaceOf } from "./messages/topic-ref.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
@@ -102,8 +106,8 @@ export class EventsModel implements DerivedState {
   readonly consumers: Consumers;
   readonly responses: DeliveryResponses;
   readonly leases: Leases;
-  readonly inWork: InWork;
-  readonly dedup: DedupKeeper;
+  readonly inWork: WorkMarkFile;
+  readonly dedup: DedupMaintenance;
   readonly changes: EventChanges;
   readonly history: EventHistory;
   readonly results: EventResults;
@@ -129,9 +133,9 @@ export class EventsModel implements DerivedState {
   readonly #random: Random;
   readonly #alarm: Alarm;
   readonly #publisher: Publisher;
-  readonly #firing: Firing;
-  readonly #settler: Settler;
-  readonly #successors: Successors;
+  readonly #firing: FiringScheduler;
+  readonly #settler: DeliverySettler;
+  readonly #successors: SuccessorTracker;
   readonly #unreachedBytesMax: number | undefined;
 
   constructor(options: EventsModelOptions) {
@@ -152,7 +156,7 @@ export class EventsModel implements DerivedState {
       },
     });
     this.groups = new Groups(this.catalog, (group) => this.dispatcher.requestPump(group));
-    this.dedup = new DedupKeeper(shard, clock, this.catalog);
+    this.dedup = new DedupMaintenance(shard, clock, this.catalog);
     this.#publisher = new Publisher(this.catalog, this.dedup.index, {
       wallNow: () => clock.now(),
       onPublishing: (topic) => this.onPublishing?.(topic),
@@ -163,7 +167,7 @@ export class EventsModel implements DerivedState {
       onScheduled: (partition, due) => this.#firing.expect(partition, due),
       onFired: (partition, spans) => this.#becameFired(partition, spans),
     });
-    this.#firing = new Firing({
+    this.#firing = new FiringScheduler({
       shard,
       clock,
       alarm: this.#alarm,
@@ -174,7 +178,7 @@ export class EventsModel implements DerivedState {
       shard,
       clock,
       alarm: this.#alarm,
-      timeouts: new Alarm(elapsedTime(clock), wheel),
+      timeouts: new Alarm(monotonicAlarmTime(clock), wheel),
       open: new OpenDeliveries(options.random),
       listener: this.#dispatchListener(listener),
     });
@@ -183,11 +187,11 @@ export class EventsModel implements DerivedState {
     this.changes = this.#openChanges();
     const onSettled = (): void => this.retention.touch();
     const parts = { shard, clock, dispatcher: this.dispatcher, alarm: this.#alarm };
-    this.#successors = new Successors({ ...this, ...parts, open: this.dispatcher.open });
+    this.#successors = new SuccessorTracker({ ...this, ...parts, open: this.dispatcher.open });
     const results = (this.results = this.#openResults(options));
-    this.#settler = new Settler({ ...options, ...parts, history, results, onSettled });
+    this.#settler = new DeliverySettler({ ...options, ...parts, history, results, onSettled });
     this.leases = new Leases(parts);
-    this.inWork = new InWork(options);
+    this.inWork = new WorkMarkFile(options);
     this.responses = new DeliveryResponses({ ...this, ...parts, settler: this.#settler });
     this.consumers = this.#openConsumers(options, onSettled);
     this.retention = new RetentionRunner({
@@ -195,7 +199,7 @@ export class EventsModel implements DerivedState {
       clock,
       alarm: this.#alarm,
       catalog: this.catalog,
-      oldIds: new OldIds({ ...this, shard }),
+      oldIds: new DedupExpiry({ ...this, shard }),
       notes: history.rows,
       onRemoved: (events) => listener.removed(events),
     });
@@ -290,7 +294,9 @@ export class EventsModel implements DerivedState {
       timedOut: (delivery) => {
         listener.timedOut(delivery.events.length);
         const isExpected = delivery.isWithMember || delivery.member?.isBrief === true;
-        const error = isExpected ? unanswered.tooLate(delivery.ackTimeoutMs) : unanswered.notBack;
+        const error = isExpected
+          ? noResponseErrors.tooLate(delivery.ackTimeoutMs)
+          : noResponseErrors.notBack;
         this.#settleQuietly(delivery, { ok: false, error });
       },
       done: (delivery) => {
@@ -307,7 +313,7 @@ export class EventsModel implements DerivedState {
   }
 
   /** Settles a delivery and ignores errors. If the write fails, the delivery times out again. */
-  #settleQuietly(delivery: Delivery, outcome: Outcome): void {
+  #settleQuietly(delivery: Delivery, outcome: DeliveryOutcome): void {
     this.#settler.settle(delivery, outcome).catch(() => undefined);
   }
 
@@ -321,7 +327,7 @@ export class EventsModel implements DerivedState {
     });
     this.dispatcher.open.key = this.#ensureKey();
     for (const group of this.allGroups()) this.lifecycle.startGroup(group);
-    settleDiedInWork({ ...this, settler: this.#settler }, left, this.#shard.tip);
+    settleAfterCrash({ ...this, settler: this.#settler }, left, this.#shard.tip);
     this.schedules.start();
     this.dedup.start(this.#shard.tip, this.#unreachedBytesMax);
     restoreLostIds({ ...this, shard: this.#shard }, this.#clock.now());
@@ -345,7 +351,7 @@ export class EventsModel implements DerivedState {
     this.#settler.flush();
     this.leases.storeAll();
     this.consumers.close();
-    storeRefunds(this.#shard, this.allGroups());
+    storeRateRefunds(this.#shard, this.allGroups());
     this.history.watchers.end();
     this.results.waiters.wakeAll();
     this.inWork.close();
@@ -357,9 +363,9 @@ export class EventsModel implements DerivedState {
   }
 
   /** Stores the events of `list` (see EventList); the outcome is valid until the next publish. */
-  publish(tx: Transaction, list: EventList, how: PublishHow): PublishOutcome {
+  publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome {
     const outcome = this.#publisher.publish(tx, list, how);
-    this.#tellStored(tx, how.namespaceId);
+    this.#reportStored(tx, how.namespaceId);
     return outcome;
   }
 
@@ -368,19 +374,19 @@ export class EventsModel implements DerivedState {
     return this.schedules.runNow(tx, { topicId: id, name });
   }
 
-  #tellStored(view: ReadView, namespaceId: number): void {
+  #reportStored(view: ReadView, namespaceId: number): void {
     const { published, pending, bytes } = this.#publisher.outcome;
     if (published > 0) this.onStored?.({ view, namespaceId, pending, bytes });
   }
 
   /** Publishes the events, replacing any unfinished events that have the same ids. */
-  publishInPlace(tx: Transaction, events: ReplacingEvents): Replacement {
-    return publishInPlace(tx, this.#replacement, events);
+  publishInPlace(tx: Transaction, events: ReplacementRequest): ReplacementResult {
+    return publishReplacing(tx, this.#replacement, events);
   }
 
   /** Scans for events that `list` would replace but that the dedup index does not list. */
-  findUnindexed(list: EventList, namespaceId: number): Promise<Place[]> {
-    return findUnindexed(this.#replacement, list, namespaceId);
+  findUnindexed(list: EventList, namespaceId: number): Promise<EventLocation[]> {
+    return findUnindexedEvents(this.#replacement, list, namespaceId);
   }
 
   get #replacement(): ReplacementParts {
@@ -420,10 +426,10 @@ export class EventsModel implements DerivedState {
 
   /** Returns the secret key that signs delivery ids, creating it at the first startup. */
   #ensureKey(): Buffer {
-    const stored = this.#shard.tip.get(deliveryKeyKey);
+    const stored = this.#shard.tip.get(deliverySecretKey);
     if (stored !== undefined) return Buffer.from(stored);
     const key = Buffer.from(this.#random.bytes(SIP_KEY_BYTES));
-    this.#shard.run((tx) => tx.put(deliveryKeyKey, key));
+    this.#shard.run((tx) => tx.put(deliverySecretKey, key));
     return key;
   }
 

@@ -5,23 +5,23 @@
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { Successors } from "./publish/successors.ts";
+import type { SuccessorTracker } from "./publish/successors.ts";
 import type { EventResults } from "./results/event-results.ts";
 import type { Alarm } from "./timing/alarm.ts";
 import type { Catalog } from "./topics/catalog.ts";
 import type { Consumers } from "./deliveries/consumers.ts";
-import type { DedupKeeper } from "./dedup/dedup-keeper.ts";
+import type { DedupMaintenance } from "./dedup/dedup-keeper.ts";
 import type { Dispatcher } from "./deliveries/dispatcher.ts";
-import type { Firing } from "./publish/firing.ts";
+import type { FiringScheduler } from "./publish/firing.ts";
 import type { Delivery, Group } from "./groups/group.ts";
 import type { Groups } from "./groups/groups.ts";
-import { isSingle, putLease } from "./deliveries/lease-row.ts";
+import { isSingleEventDelivery, putLease } from "./deliveries/lease-row.ts";
 import type { Leases } from "./deliveries/leases.ts";
-import { RETURN_MS } from "./deliveries/leases.ts";
+import { RECONNECT_TIMEOUT_MS } from "./deliveries/leases.ts";
 import type { ScheduleRunner } from "./schedules/schedule-runner.ts";
 import type { RetentionRunner } from "./retention/retention-runner.ts";
 import { ratesPrefix } from "./topics/rows.ts";
-import type { Settler } from "./deliveries/settler.ts";
+import type { DeliverySettler } from "./deliveries/settler.ts";
 import { loadPartition } from "./topics/partition-checkpoint.ts";
 import type { TopicRef } from "./messages/topic-ref.ts";
 import type { Topic, TopicRow } from "./topics/topic.ts";
@@ -36,14 +36,14 @@ interface TopicLifecycleParts {
   readonly alarm: Alarm;
   readonly catalog: Catalog;
   readonly groups: Groups;
-  readonly firing: Firing;
-  readonly successors: Successors;
+  readonly firing: FiringScheduler;
+  readonly successors: SuccessorTracker;
   readonly dispatcher: Dispatcher;
-  readonly settler: Settler;
+  readonly settler: DeliverySettler;
   readonly leases: Leases;
   readonly consumers: Consumers;
   readonly schedules: ScheduleRunner;
-  readonly dedup: DedupKeeper;
+  readonly dedup: DedupMaintenance;
   readonly retention: RetentionRunner;
   readonly history: EventHistory;
   readonly results: EventResults;
@@ -118,7 +118,7 @@ export class TopicLifecycle {
     for (const group of groups.of(topic).values()) this.startGroup(group);
     this.indexGroups(groups.of(topic).values());
     retention.touch();
-    alarm.setAfter({ wake: () => this.#removeDeserted(topic) }, RETURN_MS);
+    alarm.setAfter({ wake: () => this.#removeDeserted(topic) }, RECONNECT_TIMEOUT_MS);
   }
 
   /** Removes the ephemeral groups whose subscribers did not follow the topic to this shard. */
@@ -127,7 +127,7 @@ export class TopicLifecycle {
     const removing = shard.execute((tx) => {
       if (catalog.byId(topic.id) !== topic) return;
       for (const group of Array.from(groups.of(topic).values())) {
-        const isOld = group.createdAt < tx.now - RETURN_MS / 2;
+        const isOld = group.createdAt < tx.now - RECONNECT_TIMEOUT_MS / 2;
         if (group.ephemeral && isOld && !group.isInUse) groups.remove(tx, group);
       }
     });
@@ -189,5 +189,5 @@ export class TopicLifecycle {
  * several events does not, because only this process knows its id.
  */
 export function outlivesMove(delivery: Delivery): boolean {
-  return isSingle(delivery) && !delivery.isSettling && delivery.heldBackEvents === 0;
+  return isSingleEventDelivery(delivery) && !delivery.isSettling && delivery.heldBackEvents === 0;
 }

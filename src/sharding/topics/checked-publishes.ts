@@ -10,8 +10,8 @@
  */
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { isOlder } from "../../models/events/dedup/known-id.ts";
-import type { Origin } from "../../models/events/dedup/known-id.ts";
+import { isOlderOrigin } from "../../models/events/dedup/known-id.ts";
+import type { EventOrigin } from "../../models/events/dedup/known-id.ts";
 import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
@@ -185,14 +185,14 @@ export class CheckedPublishes {
    */
   async #chooseOldest(topic: Topic, items: readonly Item[], shards: Map<number, number>) {
     const ids = packIds(items.map(({ id }) => id));
-    const oldest = new Map<number, Origin>();
+    const oldest = new Map<number, EventOrigin>();
     const answers = shardsOfTopic(topic).map(async (shard) => {
       const asked = this.#parts.topicParts.call(shard, "origins", topic.id, ids);
       // Nodes of older releases lack this call. Any shard that knows the id refuses the duplicate.
       const origins = await asked.catch(() => []);
       for (const [n, { at }] of items.entries()) {
         const origin = origins[n];
-        if (origin === undefined || !isOlder(origin, oldest.get(at))) continue;
+        if (origin === undefined || !isOlderOrigin(origin, oldest.get(at))) continue;
         oldest.set(at, origin);
         shards.set(at, shard);
       }

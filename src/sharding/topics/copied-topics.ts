@@ -2,7 +2,7 @@
 import type { LinkService } from "../../cluster/links.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
 import type { OperationArguments } from "../../engine/operations/operation.ts";
-import { movedAway } from "../../models/events/topics/topic.ts";
+import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { followerError } from "../../shard/following-shard.ts";
 import type { ScopedEvents } from "../../engine/events/events-service.ts";
 import { DividedGroups } from "./divided-groups.ts";
@@ -113,7 +113,7 @@ export class ReplicaTopics {
     const shares = known === undefined ? this.shares : sharesOf(known);
     return async () => {
       const asked = Array.from(shares, ([shard, own]) => this.#service.call(shard, "has", own));
-      if ((await Promise.all(asked)).includes(false)) throw movedAway(known?.[0]?.name ?? "");
+      if ((await Promise.all(asked)).includes(false)) throw topicMovedError(known?.[0]?.name ?? "");
     };
   }
 }

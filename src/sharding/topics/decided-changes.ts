@@ -10,8 +10,8 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import { keyText, keyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { rescheduleTo } from "../../engine/events/event-queries.ts";
-import { settleDecided } from "../../models/events/deliveries/settle-decided.ts";
-import { decidedStepPrefix, jsonValue, readJson } from "../../models/events/topics/rows.ts";
+import { settleCommittedDelivery } from "../../models/events/deliveries/settle-decided.ts";
+import { committedStepPrefix, jsonValue, readJson } from "../../models/events/topics/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LocalShard } from "../links/own-shard.ts";
 import type { StoredChange, StoredChanges } from "./stored-changes.ts";
@@ -119,7 +119,7 @@ export class CommittedChanges {
     const isOut = model.dispatcher.open.find(change.deliveryId)?.isSettling === false;
     if (isOut) return applyTopicChange(tx, model, change);
     for (const deliveryId of singleIds ?? [change.deliveryId]) {
-      settleDecided(tx, { model, views }, { deliveryId, outcome });
+      settleCommittedDelivery(tx, { model, views }, { deliveryId, outcome });
     }
     return {};
   }
@@ -137,5 +137,5 @@ export class CommittedChanges {
 }
 
 function stepKey(id: string, index: number): Key {
-  return decidedStepPrefix + keyText(id) + keyU32(index);
+  return committedStepPrefix + keyText(id) + keyU32(index);
 }

@@ -3,7 +3,7 @@
  * its credits and backpressure allow.
  */
 import { Fifo } from "../../base/fifo.ts";
-import { joinResumeIds } from "../../models/events/groups/resume-id.ts";
+import { mergeResumeIds } from "../../models/events/groups/resume-id.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type {
   EncodedDelivery,
@@ -208,7 +208,7 @@ export class DeliveryQueue {
     const before = this.passedId;
     const { key } = this.#parts.model.dispatcher.open;
     const isJoined = before !== undefined && this.#hadWindow;
-    this.passedId = isJoined ? joinResumeIds(key, before, resumeId) : resumeId;
+    this.passedId = isJoined ? mergeResumeIds(key, before, resumeId) : resumeId;
   }
 
   #scheduleCheck(): void {

@@ -3,9 +3,9 @@
  * going through the meta shard.
  */
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { notFound } from "../../models/events/deliveries/delivery-errors.ts";
-import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
-import { movedAway } from "../../models/events/topics/topic.ts";
+import { unknownDeliveryError } from "../../models/events/deliveries/delivery-errors.ts";
+import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
+import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { activeTrace } from "../../ports/trace-context.ts";
 import type {
   DeliveryTopic,
@@ -115,7 +115,7 @@ export class DirectEvents {
 
   topicOfDelivery(deliveryId: string): DeliveryTopic | undefined {
     if (this.#parts.links.own === META_SHARD) return this.local.topicOfDelivery(deliveryId);
-    const topic = this.#parts.places.lastKnown(claimedOrigin(deliveryId)?.topicId ?? 0);
+    const topic = this.#parts.places.lastKnown(unverifiedDeliveryOrigin(deliveryId)?.topicId ?? 0);
     if (topic === undefined) return this.local.topicOfDelivery(deliveryId);
     const namespace = this.scope.parts.options.namespaceName(topic.namespaceId) ?? "";
     return { topic: topic.name, namespace };
@@ -156,7 +156,7 @@ export class DirectEvents {
   ): Promise<TopicCallResult<Name>> {
     const { routes, places, links, checkCurrent } = this.#parts;
     checkCurrent();
-    const { topicId = 0, partition } = claimedOrigin(args[0]) ?? {};
+    const { topicId = 0, partition } = unverifiedDeliveryOrigin(args[0]) ?? {};
     if (links.own !== META_SHARD && places.byId(topicId) === undefined)
       await this.#awaitTopic(topicId);
     return routes.at(
@@ -175,8 +175,8 @@ export class DirectEvents {
     await links.whenUp(META_SHARD);
     await places.catchUp();
     const topic = places.byId(topicId);
-    if (topic === undefined) throw notFound();
+    if (topic === undefined) throw unknownDeliveryError();
     const isChecked = topic.name === checked?.name && topic.namespaceId === checked.namespaceId;
-    if (!isChecked) throw movedAway(topic.name);
+    if (!isChecked) throw topicMovedError(topic.name);
   }
 }

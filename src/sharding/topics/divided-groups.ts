@@ -7,8 +7,8 @@ import { allApplied } from "../../base/outcome.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { checkGroupName, checkReached } from "../../models/events/groups/groups.ts";
-import { newName } from "../../models/events/groups/new-name.ts";
+import { checkGroupName, checkSeekOffset } from "../../models/events/groups/groups.ts";
+import { randomName } from "../../models/events/groups/new-name.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { EncodedSubscribeOptions } from "../../engine/events/encoded-events.ts";
@@ -116,7 +116,7 @@ export class DividedGroups {
     };
     if (replay || (group === undefined && options.resumeId === undefined)) await check();
     if (group !== undefined) return this.ensure(topic, group, check).then(() => ({}));
-    const name = newName(this.#parts.random, "ephemeral");
+    const name = randomName(this.#parts.random, "ephemeral");
     return { privateGroup: { name, id: await this.#newId() } };
   }
 
@@ -129,7 +129,7 @@ export class DividedGroups {
     const ends = (await Promise.all(asked)).flat().map(({ partition, highWatermark }) => {
       return { topic, number: partition, nextOffset: highWatermark };
     });
-    checkReached({ offset }, ends);
+    checkSeekOffset({ offset }, ends);
   }
 
   async #find(topic: Topic, name: string): Promise<GroupIdentity[]> {

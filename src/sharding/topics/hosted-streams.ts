@@ -7,7 +7,7 @@ import { CronosError } from "../../base/errors.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD, SHARDS_MAX } from "../../cluster/slot-map.ts";
 import type { MovedMember } from "../../models/events/groups/group.ts";
-import type { Notice } from "../../models/events/history/topic-watchers.ts";
+import type { WatchNotice } from "../../models/events/history/topic-watchers.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type {
   EncodedDelivery,
@@ -49,7 +49,7 @@ export type TopicStreamMessage =
   | readonly ["holds", deliveryIds: readonly string[]]
   | readonly ["dropped", deliveryId: string]
   | readonly ["moved", member: MovedMember]
-  | readonly ["notice", notice: Notice]
+  | readonly ["notice", notice: WatchNotice]
   | readonly ["ended", reason: string, how?: { readonly isPassing: boolean } | undefined];
 
 interface SubscriptionAddress extends StreamAddress, Pick<EncodedSubscriber, "origin"> {
@@ -232,7 +232,7 @@ export class HostedStreams {
     const topic = catalog.byId(topicId);
     const ended = (): void => this.#send(id, "ended", "");
     if (topic === undefined || topic.away !== undefined) return ended();
-    const notice = (each: Notice): void => this.#send(id, "notice", each);
+    const notice = (each: WatchNotice): void => this.#send(id, "notice", each);
     this.#hosted.set(id, { end: history.watchers.add(topic, { notice, ended }) });
   }
 }

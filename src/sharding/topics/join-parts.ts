@@ -1,5 +1,5 @@
 /** Merges the results that several shards return for their parts of a divided topic. */
-import { earliest } from "../../models/events/monitor/backlog.ts";
+import { earliestTime } from "../../models/events/monitor/backlog.ts";
 import type { Backlog } from "../../models/events/monitor/backlog.ts";
 import type { TopicTimeline } from "../../models/events/monitor/timeline.ts";
 import type { GroupInfo, TopicInfo } from "../../engine/events/events-api.ts";
@@ -57,7 +57,7 @@ export function mergeGroupInfo(one: GroupInfo, other: GroupInfo): GroupInfo {
 export function mergeTopicStatus(one: TopicStatus, other: TopicStatus): TopicStatus {
   return {
     ...sumFields(mergeBacklogs(one, other), [other], ["published", "fired"]),
-    nextDueAt: earliest([one.nextDueAt, other.nextDueAt]),
+    nextDueAt: earliestTime([one.nextDueAt, other.nextDueAt]),
     groups: Math.max(one.groups, other.groups),
   };
 }
@@ -96,7 +96,7 @@ export function mergeDeadLetterErrors(
 
 function mergeBacklogs<Standing extends Backlog>(one: Standing, other: Standing): Standing {
   const sums = sumFields(one, [other], ["waiting", "retrying", "out", "dead"]);
-  return { ...sums, oldestDueAt: earliest([one.oldestDueAt, other.oldestDueAt]) };
+  return { ...sums, oldestDueAt: earliestTime([one.oldestDueAt, other.oldestDueAt]) };
 }
 
 function mergeMembers(one: MemberStatus, other: MemberStatus): MemberStatus {

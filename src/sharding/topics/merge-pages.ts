@@ -1,5 +1,5 @@
 /** Merges the pages that several shards return for the same start position into one page. */
-import { PageRoom } from "../../models/events/topics/page-size.ts";
+import { PageByteBudget } from "../../models/events/topics/page-size.ts";
 import { pageLimit } from "../../engine/common/page.ts";
 
 /** A position in a listing. Comparing ranks as strings gives the listing's order. */
@@ -25,7 +25,7 @@ export function mergePages<Item, Place extends RankedPosition>(
     .flatMap(({ items, places }) => items.map((item, at) => ({ item, place: places[at] as Place })))
     .filter(({ place }) => end === undefined || place.rank <= end.rank)
     .sort((a, b) => byRank(a.place, b.place));
-  const room = new PageRoom();
+  const room = new PageByteBudget();
   const limit = pageLimit(size.limit);
   const count = found.findIndex(({ item }, at) => at >= limit || !room.take(size.bytesOf(item)));
   const taken = count < 0 ? found : found.slice(0, count);

@@ -2,7 +2,7 @@
 import { keyU16, keyU32, readKeyU16 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import {
-  dedupReachPrefix,
+  dedupCoveragePrefix,
   notePrefix,
   perPartitionPrefixes,
   perTopicPrefixes,
@@ -30,7 +30,7 @@ interface MovingPart {
 export function topicRows({ topicId, part }: MovingTopic): MovingRows {
   const ofPart = [...perPartitionPrefixes.keys(), ...(part?.isLast === true ? [notePrefix] : [])];
   // Each shard has its own index of ids.
-  const kinds = (part ? ofPart : perTopicPrefixes).filter((kind) => kind !== dedupReachPrefix);
+  const kinds = (part ? ofPart : perTopicPrefixes).filter((kind) => kind !== dedupCoveragePrefix);
   const prefixes = new Set(kinds.map((kind) => kind + keyU32(topicId)));
   const partitions = part && new Set(part.partitions);
   /** Narrows a prefix to the moving partitions, if their number follows it. */

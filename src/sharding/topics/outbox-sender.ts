@@ -7,7 +7,7 @@ import { isCronosError } from "../../base/errors.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
-import { globalTopics } from "../../models/events/messages/topic-ref.ts";
+import { GLOBAL_TOPIC_NAMESPACE_ID } from "../../models/events/messages/topic-ref.ts";
 import { lastOutboxKey } from "../../models/events/results/outbox.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
 import { outboxPrefix, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
@@ -144,7 +144,7 @@ export class OutboxSender {
     let bytes = 0;
     for (const [key, value] of rows) {
       const message = readJson<OutboxMessage>(value);
-      const namespaceId = "topic" in message ? message.namespaceId : globalTopics;
+      const namespaceId = "topic" in message ? message.namespaceId : GLOBAL_TOPIC_NAMESPACE_ID;
       // Drop a "copy" message for a removed namespace, because applying it would create a topic
       // there.
       const isOrphan = message.kind === "copy" && host.namespaces.pathOf(namespaceId) === undefined;

@@ -1,8 +1,8 @@
 /** The calls that the meta shard makes to the shards of a divided topic. */
 import type { LinkService } from "../../cluster/links.ts";
-import type { Origin } from "../../models/events/dedup/known-id.ts";
+import type { EventOrigin } from "../../models/events/dedup/known-id.ts";
 import type { Group } from "../../models/events/groups/group.ts";
-import { movedAway } from "../../models/events/topics/topic.ts";
+import { topicMovedError } from "../../models/events/topics/topic.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
@@ -22,7 +22,7 @@ export interface TopicPartCalls {
    */
   known(topicId: number, ids: PackedIds): readonly number[] | undefined;
   /** Returns, for each id, the event whose receipt a duplicate would get on this shard. */
-  origins(topicId: number, ids: PackedIds): readonly (Origin | undefined)[];
+  origins(topicId: number, ids: PackedIds): readonly (EventOrigin | undefined)[];
   /** The ids that have no event on this shard. */
   unknownIds(topicId: number, ids: readonly string[]): readonly string[];
   /** Returns the topic's groups by name, without private groups. */
@@ -41,7 +41,7 @@ export function serveTopicParts({
 }: TopicParts): LinkService<TopicPartCalls> {
   const open = (topicId: number): Topic => {
     const topic = model.catalog.byId(topicId);
-    if (topic === undefined || topic.away !== undefined) throw movedAway(topic?.name ?? "");
+    if (topic === undefined || topic.away !== undefined) throw topicMovedError(topic?.name ?? "");
     return topic;
   };
   return links.offer<TopicPartCalls>("topic parts", {

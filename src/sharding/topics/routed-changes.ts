@@ -18,7 +18,7 @@ import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { checkId } from "../../engine/events/batch-queries.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { BatchInput } from "../../engine/events/results-api.ts";
-import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
+import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { batchKeys } from "../../models/events/results/batch-rows.ts";
@@ -309,7 +309,7 @@ export class RoutedChanges implements DeferredChanges {
   #topicOf(change: TopicChange): TopicLocation | undefined {
     const { places } = this.#parts;
     if (change.kind !== "settle") return places.find(change.namespaceId, topicNameOf(change));
-    return places.byId(claimedOrigin(change.deliveryId)?.topicId ?? 0);
+    return places.byId(unverifiedDeliveryOrigin(change.deliveryId)?.topicId ?? 0);
   }
 
   #checkOpen(): void {

@@ -5,7 +5,7 @@ import { awaitResult, endsResultWait } from "../../engine/events/await-result.ts
 import type { EventsService } from "../../engine/events/events-service.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
-import { isJoined } from "../../models/events/results/batch-rows.ts";
+import { allChildrenEnded } from "../../models/events/results/batch-rows.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type {
   EncodedEvent,
@@ -120,7 +120,7 @@ export class RoutedEvents extends DirectEvents {
 
   async listBatchChildren(...args: TopicCallArguments<"listBatchChildren">) {
     const batch = await this.local.getBatch(args[0].id);
-    if (batch !== undefined && !isJoined(batch)) await this.#parts.outboxes.catchUp();
+    if (batch !== undefined && !allChildrenEnded(batch)) await this.#parts.outboxes.catchUp();
     return this.local.listBatchChildren(...args);
   }
 

@@ -8,9 +8,9 @@
 import { toCronosError } from "../../base/errors.ts";
 import { shardDownError } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
+import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
 import type { MovedMember } from "../../models/events/groups/group.ts";
-import { newName } from "../../models/events/groups/new-name.ts";
+import { randomName } from "../../models/events/groups/new-name.ts";
 import type {
   EncodedEventsApi,
   EncodedSubscribeOptions,
@@ -164,8 +164,9 @@ export class RoutedSubscription implements EncodedSubscription {
     }
     const shards = shardsOfTopic(topic, options.partition);
     const isShared = shards.length > 1;
-    if (isShared) this.subscriptionId ||= newName(this.#parts.random, "subscription");
-    const homeOf = (id: string): number => shardOfPartition(topic, claimedOrigin(id)?.partition);
+    if (isShared) this.subscriptionId ||= randomName(this.#parts.random, "subscription");
+    const homeOf = (id: string): number =>
+      shardOfPartition(topic, unverifiedDeliveryOrigin(id)?.partition);
     const heldIds = this.#queue.rearrange(moved?.heldIds ?? [], isShared ? homeOf : undefined);
     const opened = shards.flatMap((shard) => {
       if (this.#byShard.has(shard)) return [];

@@ -1,5 +1,5 @@
 /** Watches a topic on any shards, also after a move. */
-import type { Watcher } from "../../models/events/history/topic-watchers.ts";
+import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import type { StreamParts } from "./routed-subscription.ts";
 import { shardsOfTopic } from "./topic-place.ts";
@@ -8,7 +8,7 @@ import { shardsOfTopic } from "./topic-place.ts";
 export function routedWatch(
   { routes, streams, model, links }: Omit<StreamParts, "namespaceId">,
   topicId: number,
-  watcher: Watcher,
+  watcher: EventWatcher,
 ): () => void {
   const ends: (() => void)[] = [];
   const end = (): void => ends.splice(0).forEach((each) => each());

@@ -3,12 +3,12 @@
  * events directly to the right shard. The meta shard announces changes, and holds the processes'
  * calls during a move.
  *
- * A process that has missed an update is refused by the shard that it calls: see movedAway().
+ * A process that has missed an update is refused by the shard that it calls: see topicMovedError().
  */
 import { outcomeOf } from "../../base/outcome.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { nameOf, namespaceOf, topicRef } from "../../models/events/messages/topic-ref.ts";
+import { topicRefName, namespaceOf, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { within } from "../../ports/sleep.ts";
 import type { TopicParts } from "./topic-parts.ts";
@@ -145,7 +145,7 @@ export class TopicLocations {
     const isRefused = outcomeOf(error) === "moved";
     if (!isRefused || this.isUpgrading) return false;
     await this.#service.call(META_SHARD, "announced", ref);
-    return this.find(namespaceOf(ref), nameOf(ref)) !== undefined;
+    return this.find(namespaceOf(ref), topicRefName(ref)) !== undefined;
   }
 
   /** Announces a topic's new location or its removal to all processes. Runs on the meta shard. */

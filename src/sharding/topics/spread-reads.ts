@@ -4,11 +4,11 @@ import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { topicIdsOf } from "../../engine/monitor/monitor.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
-import type { Watcher } from "../../models/events/history/topic-watchers.ts";
-import type { DeadCursor } from "../../models/events/monitor/dead-scan.ts";
-import type { EventWhereabouts } from "../../models/events/monitor/event-life.ts";
+import type { EventWatcher } from "../../models/events/history/topic-watchers.ts";
+import type { DeadLetterCursor } from "../../models/events/monitor/dead-scan.ts";
+import type { EventInspection } from "../../models/events/monitor/event-life.ts";
 import type { TimeAxis } from "../../models/events/monitor/time-bins.ts";
-import { answerBytes } from "../../models/events/topics/page-size.ts";
+import { eventResponseBytes } from "../../models/events/topics/page-size.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 import { pageLimit } from "../../engine/common/page.ts";
 import type { BulkTaskRow } from "../../engine/monitor/bulk-task.ts";
@@ -202,7 +202,7 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
     await this.#each(ids, (shard, own) => this.#read(shard, "checkGroup", own, filter));
   }
 
-  watch(topicId: number, watcher: Watcher): () => void {
+  watch(topicId: number, watcher: EventWatcher): () => void {
     return routedWatch(this.#parts, topicId, watcher);
   }
 
@@ -235,7 +235,10 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
     const byId = pages.flatMap(({ items, places }) => (places === undefined ? items : []));
     if (byId.length > 0) return { items: byId.slice(0, query.limit), scanned, complete: true };
     const ranked = pages.map((page) => ({ ...page, places: page.places ?? [] }));
-    const { items, end, isFull } = mergePages(ranked, { limit: query.limit, bytesOf: answerBytes });
+    const { items, end, isFull } = mergePages(ranked, {
+      limit: query.limit,
+      bytesOf: eventResponseBytes,
+    });
     const complete = isFull || pages.every((page) => page.complete);
     return { items, ...(end && { next: end.token }), scanned, complete };
   }
@@ -284,7 +287,7 @@ function joined<Of, Part>(
 }
 
 /** Orders events with the same id: unfinished events first, and then the newest first. */
-function byRelevance(a: EventWhereabouts, b: EventWhereabouts): number {
+function byRelevance(a: EventInspection, b: EventInspection): number {
   const open = Number(isUnfinished(b.state)) - Number(isUnfinished(a.state));
   return open || b.event.createdAt - a.event.createdAt;
 }
@@ -309,7 +312,7 @@ export function mergeDeadLetterPages(
   pages: readonly DeadLetterPage[],
   query: DeadLetterSearch,
 ): DeadLetterPage {
-  const placeOf = (cursor: DeadCursor) => {
+  const placeOf = (cursor: DeadLetterCursor) => {
     const parts = cursor.map((each) => keyU48(query.order === "oldest" ? each : keyU48Max - each));
     return { cursor, rank: parts.join("") };
   };
@@ -317,7 +320,7 @@ export function mergeDeadLetterPages(
     const end = next === undefined ? undefined : placeOf(decodePageToken(next, isDeadLetterCursor));
     return { items, places: places.map(placeOf), end };
   });
-  const page = mergePages(ranked, { limit: query.limit, bytesOf: answerBytes });
+  const page = mergePages(ranked, { limit: query.limit, bytesOf: eventResponseBytes });
   return {
     items: page.items,
     places: page.places.map(({ cursor }) => cursor),

@@ -5,8 +5,8 @@ import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
 import { methodInvoker } from "../../engine/operations/operation.ts";
-import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
-import { globalTopics, topicRef } from "../../models/events/messages/topic-ref.ts";
+import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
+import { GLOBAL_TOPIC_NAMESPACE_ID, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { EventsService, ScopedEvents } from "../../engine/events/events-service.ts";
 import { RowsLockedError } from "../../shard/spread.ts";
 import type { TopicParts } from "./topic-parts.ts";
@@ -49,7 +49,10 @@ export class TopicCalls {
     // The caller may not know yet that the namespace was removed, and a publish would create a
     // topic in it.
     const stillThere = (id: number): number => {
-      if (id === globalTopics || events.scope.parts.options.namespaceName(id) !== undefined)
+      if (
+        id === GLOBAL_TOPIC_NAMESPACE_ID ||
+        events.scope.parts.options.namespaceName(id) !== undefined
+      )
         return id;
       throw new CronosError("NOT_FOUND", "Namespace was removed");
     };
@@ -98,7 +101,8 @@ export class TopicCalls {
     if (heldTopics?.isCalm !== false) return run();
     const namespaceId = events.scope.namespaceId();
     const idOf = (topic: string) => model.catalog.find(topicRef(namespaceId, topic))?.id ?? [];
-    const answered = name === "settleEncoded" ? claimedOrigin(args[0] as string) : undefined;
+    const answered =
+      name === "settleEncoded" ? unverifiedDeliveryOrigin(args[0] as string) : undefined;
     const ids = answered ? [answered.topicId] : eventOperation(name).topics(args).flatMap(idOf);
     return heldTopics.whenFree(ids, run);
   }

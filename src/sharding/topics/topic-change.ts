@@ -14,10 +14,10 @@ import type { BatchInput } from "../../engine/events/results-api.ts";
 import { applyEventChange } from "../../engine/library/event-change.ts";
 import type { EventChange } from "../../engine/library/event-change.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { claimedOrigin } from "../../models/events/groups/delivery-id.ts";
-import { idOf } from "../../models/events/messages/stored-event.ts";
+import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id.ts";
+import { eventIdOf } from "../../models/events/messages/stored-event.ts";
 import { batchRecord } from "../../models/events/results/batches.ts";
-import type { BatchRecord, NewChildren } from "../../models/events/results/batches.ts";
+import type { BatchRecord, NewBatchChildren } from "../../models/events/results/batches.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { eventsOfPublish } from "./publish-call.ts";
@@ -51,7 +51,7 @@ export type TopicChange = (Exclude<EventChange, { kind: "batch" }> | BatchChange
 
 /** One of the steps that create a batch, or a message from a shard's outbox. */
 export type BatchChange =
-  | ({ readonly kind: "children"; readonly topic: string } & NewChildren)
+  | ({ readonly kind: "children"; readonly topic: string } & NewBatchChildren)
   | { readonly kind: "join"; readonly event: AnyEventInput }
   | { readonly kind: "record"; readonly batch: BatchRecord }
   | { readonly kind: "message"; readonly message: OutboxMessage };
@@ -91,7 +91,7 @@ export function eventIdsOf(model: EventsModel, change: TopicChange): readonly st
   if (change.kind === "children") return change.events.map(({ id }) => id);
   if (change.kind === "message") return "id" in change.message ? [change.message.id] : undefined;
   if (change.kind === "record") return [];
-  return model.dispatcher.open.find(change.deliveryId)?.events.map(({ bytes }) => idOf(bytes));
+  return model.dispatcher.open.find(change.deliveryId)?.events.map(({ bytes }) => eventIdOf(bytes));
 }
 
 export function applyTopicChange(
@@ -124,7 +124,7 @@ export function changeByShard(
     return [shard, { ...own, partitions: partitionsOn(homes, shard) }] as const;
   };
   if (change.kind === "settle") {
-    return [on(shardOfPartition(topic, claimedOrigin(change.deliveryId)?.partition))];
+    return [on(shardOfPartition(topic, unverifiedDeliveryOrigin(change.deliveryId)?.partition))];
   }
   if ("selector" in change) return shardsOfTopic(topic).map((shard) => on(shard));
   const call = topic.isKeyless ? publishCallOf(change) : undefined;

@@ -20,7 +20,7 @@ import { deleteOtherPartitions } from "../../models/events/topics/divided-rows.t
 import {
   blockKeyOffset,
   blockPrefix,
-  deliveryKeyKey,
+  deliverySecretKey,
   groupKey,
   groupKeyName,
   groupsPrefix,
@@ -30,7 +30,7 @@ import {
   schedulesPrefix,
   webhookPrefix,
 } from "../../models/events/topics/rows.ts";
-import { movedAway, Topic } from "../../models/events/topics/topic.ts";
+import { topicMovedError, Topic } from "../../models/events/topics/topic.ts";
 import type { TopicRow } from "../../models/events/topics/topic.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -229,7 +229,7 @@ export class TopicCopier {
   }
 
   #checkDivisible(topic: Topic): void {
-    if (topic.away !== undefined) throw movedAway(topic.name);
+    if (topic.away !== undefined) throw topicMovedError(topic.name);
     const why = this.#sendsPart ? whyIndivisible(this.#parts, topic) : undefined;
     if (why === undefined) return;
     throw new CronosError("INVALID_ARGUMENT", `Its partitions must stay together: ${why}`);
@@ -269,7 +269,7 @@ export class TopicCopier {
     shard.run((tx) => {
       tx.useReserve();
       model.catalog.remove(tx, ref);
-      tx.put(deliveryKeyKey, key);
+      tx.put(deliverySecretKey, key);
     });
     model.dispatcher.open.key = Buffer.from(key);
     model.lifecycle.openTopic(ref, row, true);
@@ -284,7 +284,7 @@ export class TopicCopier {
       if (links.own === META_SHARD) return;
       catalog.remove(tx, ref);
       catalog.replace(tx, ref, { ...row, away: links.own, homes: undefined, held: undefined });
-      tx.put(deliveryKeyKey, key);
+      tx.put(deliverySecretKey, key);
     });
     dispatcher.open.key = Buffer.from(key);
   }
@@ -293,7 +293,7 @@ export class TopicCopier {
   #clearOthers(topicId: number): Promise<void> {
     return this.#execute((tx) => {
       const { held, away, name } = this.#topic(topicId);
-      if (held === undefined || away !== undefined) throw movedAway(name);
+      if (held === undefined || away !== undefined) throw topicMovedError(name);
       deleteOtherPartitions(tx, topicId, held);
     });
   }

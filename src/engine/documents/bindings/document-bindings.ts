@@ -16,7 +16,7 @@ import {
 } from "../../../models/documents/bindings.ts";
 import type { Binding } from "../../../models/documents/bindings.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
-import { nameOf, namespaceOf, topicRef } from "../../../models/events/messages/topic-ref.ts";
+import { topicRefName, namespaceOf, topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -205,7 +205,7 @@ export class DocumentBindings {
   #want(binding: Binding, wanted: Map<string, () => BoundTopic>): void {
     const text = encodeBinding(binding).toString("latin1");
     for (const topic of this.#topicsOf(binding)) {
-      const key = JSON.stringify([namespaceOf(topic), nameOf(topic), binding.name, text]);
+      const key = JSON.stringify([namespaceOf(topic), topicRefName(topic), binding.name, text]);
       wanted.set(key, () => this.#open(binding, topic, key));
     }
   }

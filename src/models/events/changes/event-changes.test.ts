@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
-import { endOfOlder } from "../dedup/find-event.ts";
+import { endOffsetBefore } from "../dedup/find-event.ts";
 
 const topic = "t";
 const cancel = { kind: "cancel" } as const;
@@ -34,7 +34,7 @@ test("EventChanges finds pending events whose first entries the dedup index drop
   await db.close();
 });
 
-test("endOfOlder() returns the offset at which the blocks of a given time begin", async () => {
+test("endOffsetBefore() returns the offset at which the blocks of a given time begin", async () => {
   const db = await EventsShard.open({ partitions: 1 });
   const times: number[] = [];
   for (let batch = 0; batch < 9; batch++) {
@@ -46,7 +46,7 @@ test("endOfOlder() returns the offset at which the blocks of a given time begin"
   for (const time of new Set(times)) {
     for (const before of [time, time + 1]) {
       const older = times.filter((created) => created < before).length;
-      assert.equal(endOfOlder(db.shard.durable, partition, before), older);
+      assert.equal(endOffsetBefore(db.shard.durable, partition, before), older);
     }
   }
   await db.close();

@@ -14,30 +14,30 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Block } from "../topics/block.ts";
 import type { Catalog } from "../topics/catalog.ts";
-import { REPLACED_MAX } from "../dedup/dedup.ts";
+import { REPLACED_ENTRIES_MAX } from "../dedup/dedup.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
 import { mixHash1, mixHash2 } from "../dedup/dedup-hash.ts";
 import { hashId1, hashId2 } from "../messages/event-list.ts";
-import { searchEvents, searchRepeated } from "./event-search.ts";
-import type { Search, Wanted } from "./event-search.ts";
+import { searchEvents, searchRepeatedIds } from "./event-search.ts";
+import type { EventSearch, EventSearchRequest } from "./event-search.ts";
 import { ChangeCounts, isUnfinished } from "./event-state.ts";
 import type { EventState } from "./event-state.ts";
-import { stateAt } from "./fired-states.ts";
-import { findById, hashesOf, newestOf } from "../dedup/find-event.ts";
-import { isOlder, isRemembered } from "../dedup/known-id.ts";
-import type { Origin } from "../dedup/known-id.ts";
-import type { Place } from "../dedup/find-event.ts";
+import { eventStateAt } from "./fired-states.ts";
+import { findEventsById, dedupHashesOf, newestEventOf } from "../dedup/find-event.ts";
+import { isOlderOrigin, isIdRemembered } from "../dedup/known-id.ts";
+import type { EventOrigin } from "../dedup/known-id.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import { FiredChanges } from "./fired-changes.ts";
 import type { FiredChangeHooks } from "./fired-changes.ts";
 import type { LongReads, Pause } from "../topics/long-reads.ts";
-import { findStored } from "../topics/lookup.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 import { PendingChanges } from "./pending-changes.ts";
-import type { PendingChange, PendingChangeHooks } from "./pending-changes.ts";
-import type { Matches } from "./pending-scan.ts";
-import { selectionOf } from "./select.ts";
+import type { EventChange, PendingChangeHooks } from "./pending-changes.ts";
+import type { MatchingOffsets } from "./pending-scan.ts";
+import { compileEventSelector } from "./select.ts";
 import type { Selector } from "./select.ts";
-import { findId } from "../messages/stored-event.ts";
-import type { InNamespace, TopicRef } from "../messages/topic-ref.ts";
+import { findIdRange } from "../messages/stored-event.ts";
+import type { WithTopicRef, TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
 
 /** One operation of a bulk change accepts no more events once it reaches either limit. */
@@ -48,13 +48,13 @@ const LOOKUP_EVENTS = 3;
 const SLICE_EVENTS = 256;
 
 interface ChangeRun {
-  readonly change: PendingChange;
+  readonly change: EventChange;
   readonly pause: Pause;
   /** The changes that are durable so far. */
   readonly counts: ChangeCounts;
 }
 
-export interface ChangedEvent extends Place {
+export interface ChangedEvent extends EventLocation {
   readonly hasFired: boolean;
 }
 
@@ -63,14 +63,14 @@ interface StepHooks extends PendingChangeHooks, FiredChangeHooks {
    * Called while the events can still be read. The function that it returns is called after the
    * change, and may change other events.
    */
-  onChanging(tx: Transaction, events: readonly ChangedEvent[], change: PendingChange): () => void;
+  onChanging(tx: Transaction, events: readonly ChangedEvent[], change: EventChange): () => void;
 }
 
 type Hooks = Omit<StepHooks, "onCancelled">;
 
 interface ReplacedEvents {
   readonly id: string;
-  readonly places: readonly Place[];
+  readonly places: readonly EventLocation[];
 }
 
 export interface EventChangesOptions extends Hooks {
@@ -92,13 +92,13 @@ export class EventChanges {
     this.#reads = options.reads;
     this.#catalog = options.catalog;
     this.#dedup = options.dedup;
-    const onCancelled = (place: Place, block: Block): void => this.#forgetId(place, block);
+    const onCancelled = (place: EventLocation, block: Block): void => this.#forgetId(place, block);
     this.#hooks = { ...options, onCancelled };
   }
 
   /** Changes the selected events in the running operation. */
-  change(tx: Transaction, selector: InNamespace<Selector>, change: PendingChange): ChangeCounts {
-    const wanted = this.#wanted(selector);
+  change(tx: Transaction, selector: WithTopicRef<Selector>, change: EventChange): ChangeCounts {
+    const wanted = this.#resolveSelector(selector);
     if (wanted instanceof ChangeCounts) return wanted;
     const step = new ChangeStep(tx, change, this.#hooks);
     const views = { tip: tx, view: tx };
@@ -111,8 +111,8 @@ export class EventChanges {
   }
 
   /** Changes the selected events, using as many operations as necessary. */
-  async changeAll(selector: InNamespace<Selector>, change: PendingChange): Promise<ChangeCounts> {
-    const wanted = this.#wanted(selector);
+  async changeAll(selector: WithTopicRef<Selector>, change: EventChange): Promise<ChangeCounts> {
+    const wanted = this.#resolveSelector(selector);
     if (wanted instanceof ChangeCounts) return wanted;
     const counts = new ChangeCounts();
     const changing = this.#shard.longWrites.run(() =>
@@ -131,7 +131,7 @@ export class EventChanges {
 
   /** Returns the ids that changeAll() would count as unknown. */
   async unknownIds(topic: TopicRef, ids: readonly string[]): Promise<readonly string[]> {
-    const wanted = this.#wanted({ topic, ids });
+    const wanted = this.#resolveSelector({ topic, ids });
     if (wanted instanceof ChangeCounts) return ids;
     await this.#reads.run(async (view, pause) => {
       const search = searchEvents({ tip: this.#shard.tip, view }, this.#dedup, wanted);
@@ -141,12 +141,12 @@ export class EventChanges {
   }
 
   /** Cancels the given events in the running operation. Finished events are skipped. */
-  cancel(tx: Transaction, places: Iterable<Place>): ChangeCounts {
+  cancel(tx: Transaction, places: Iterable<EventLocation>): ChangeCounts {
     return this.changeAt(tx, places, { kind: "cancel" });
   }
 
   /** Cancels or reschedules the given events in the running operation, unless they are finished. */
-  changeAt(tx: Transaction, places: Iterable<Place>, change: PendingChange): ChangeCounts {
+  changeAt(tx: Transaction, places: Iterable<EventLocation>, change: EventChange): ChangeCounts {
     const step = new ChangeStep(tx, change, this.#hooks);
     for (const { partition, offset } of places) step.add({ partition, offsets: [offset] });
     return step.store();
@@ -156,20 +156,22 @@ export class EventChanges {
    * Returns the locations that the dedup index has for this id. Inside an operation, pass the
    * transaction as `tip`.
    */
-  placesOf(topic: Topic, id: string, tip: ReadView = this.#shard.tip): readonly Place[] {
-    return findById({ tip, view: tip }, this.#dedup, { topic, id }).places;
+  placesOf(topic: Topic, id: string, tip: ReadView = this.#shard.tip): readonly EventLocation[] {
+    return findEventsById({ tip, view: tip }, this.#dedup, { topic, id }).places;
   }
 
   /**
    * Limits the dedup index entries of an id whose events are being replaced. Removes the entries of
-   * acknowledged events, except for the last REPLACED_MAX entries. The id stays known through the
-   * new event.
+   * acknowledged events, except for the last REPLACED_ENTRIES_MAX entries. The id stays known
+   * through the new event.
    */
   dropReplaced(tx: Transaction, topic: Topic, { id, places }: ReplacedEvents): void {
-    if (places.length <= REPLACED_MAX) return;
-    const [hash1, hash2] = hashesOf(topic, Buffer.from(id, "utf8"));
-    const surplus = places.slice(0, -REPLACED_MAX);
-    const done = surplus.filter((place) => stateAt(tx, this.#hooks.open, place) === "acknowledged");
+    if (places.length <= REPLACED_ENTRIES_MAX) return;
+    const [hash1, hash2] = dedupHashesOf(topic, Buffer.from(id, "utf8"));
+    const surplus = places.slice(0, -REPLACED_ENTRIES_MAX);
+    const done = surplus.filter(
+      (place) => eventStateAt(tx, this.#hooks.open, place) === "acknowledged",
+    );
     tx.onDurable(() => {
       for (const { partition, offset } of done) {
         this.#dedup.remove(hash1, hash2, partition.number, offset);
@@ -183,26 +185,26 @@ export class EventChanges {
   }
 
   /** Returns the original event whose receipt a duplicate with this id would get. */
-  originOf(ref: TopicRef, id: Buffer): Origin | undefined {
-    let oldest: Origin | undefined;
+  originOf(ref: TopicRef, id: Buffer): EventOrigin | undefined {
+    let oldest: EventOrigin | undefined;
     this.#someRemembered(ref, id, (origin) => {
-      if (isOlder(origin, oldest)) oldest = origin;
+      if (isOlderOrigin(origin, oldest)) oldest = origin;
       return false;
     });
     return oldest;
   }
 
-  #someRemembered(ref: TopicRef, id: Buffer, accept: (origin: Origin) => boolean): boolean {
+  #someRemembered(ref: TopicRef, id: Buffer, accept: (origin: EventOrigin) => boolean): boolean {
     const topic = this.#catalog.find(ref);
     if (topic === undefined) return false;
     const { tip } = this.#shard;
     const now = this.#hooks.wallNow();
-    const [hash1, hash2] = hashesOf(topic, id);
+    const [hash1, hash2] = dedupHashesOf(topic, id);
     return this.#dedup.candidates(hash1, hash2, tip, (number, offset) => {
       const partition = topic.partitionAt(number);
-      const stored = partition && findStored(tip, partition, offset);
+      const stored = partition && findStoredEvent(tip, partition, offset);
       if (partition === undefined || stored === undefined) return false;
-      if (!isRemembered(tip, { partition, offset, stored }, now)) return false;
+      if (!isIdRemembered(tip, { partition, offset, stored }, now)) return false;
       if (id.compare(stored.bytes, stored.idStart, stored.idEnd) !== 0) return false;
       return accept([stored.createdAt, number, offset]);
     });
@@ -212,15 +214,15 @@ export class EventChanges {
    * Scans for unfinished events whose id was published so often that the dedup index does not list
    * all of its events (see `Found`). Other ids are ignored.
    */
-  async findRepeated(topic: Topic, ids: Iterable<string>): Promise<Place[]> {
+  async findRepeated(topic: Topic, ids: Iterable<string>): Promise<EventLocation[]> {
     const { tip } = this.#shard;
     const often = [...ids].filter((id) => {
-      return findById({ tip, view: tip }, this.#dedup, { topic, id }).hasMore;
+      return findEventsById({ tip, view: tip }, this.#dedup, { topic, id }).hasMore;
     });
     if (often.length === 0) return [];
     return this.#reads.run(async (view, pause) => {
-      const places: Place[] = [];
-      for (const found of searchRepeated(view, topic, new Set(often))) {
+      const places: EventLocation[] = [];
+      for (const found of searchRepeatedIds(view, topic, new Set(often))) {
         if (found === undefined) await pause();
         else for (const offset of found.offsets) places.push({ ...found, offset });
       }
@@ -232,29 +234,30 @@ export class EventChanges {
   async stateOf(ref: TopicRef, id: string): Promise<EventState | undefined> {
     const place = await this.find(ref, id);
     if (place === undefined) return undefined;
-    return stateAt(this.#shard.tip, this.#hooks.open, place);
+    return eventStateAt(this.#shard.tip, this.#hooks.open, place);
   }
 
   /**
    * Finds the durable event with this id. If several match, prefers the newest unfinished event.
    */
-  async find(ref: TopicRef, id: string): Promise<Place | undefined> {
+  async find(ref: TopicRef, id: string): Promise<EventLocation | undefined> {
     const topic = this.#catalog.find(ref);
     if (topic === undefined) return undefined;
     const { tip, durable } = this.#shard;
-    const { places, hasMore } = findById({ tip, view: durable }, this.#dedup, { topic, id });
-    const isOpen = (place: Place): boolean => isUnfinished(stateAt(tip, this.#hooks.open, place));
-    const known = newestOf(durable, places);
+    const { places, hasMore } = findEventsById({ tip, view: durable }, this.#dedup, { topic, id });
+    const isOpen = (place: EventLocation): boolean =>
+      isUnfinished(eventStateAt(tip, this.#hooks.open, place));
+    const known = newestEventOf(durable, places);
     if (known !== undefined && places.length === 1 && !hasMore) return known;
     const open = places.filter(isOpen);
     // For a retrying or parked event, retention may have left only the id in the block.
-    const newestOpen = newestOf(durable, open) ?? open[0];
+    const newestOpen = newestEventOf(durable, open) ?? open[0];
     if (newestOpen !== undefined || !hasMore) return newestOpen ?? known;
     return this.#reads.run(async (view, pause) => {
-      for (const found of searchRepeated(view, topic, new Set([id]))) {
+      for (const found of searchRepeatedIds(view, topic, new Set([id]))) {
         if (found === undefined) await pause();
         for (const offset of found?.offsets ?? []) {
-          const place = { partition: (found as Matches).partition, offset };
+          const place = { partition: (found as MatchingOffsets).partition, offset };
           if (isOpen(place)) return place;
         }
       }
@@ -266,8 +269,8 @@ export class EventChanges {
    * Resolves a selector into a search request. Returns the final counts instead if the topic does
    * not exist, which is not an error because a topic is created by its first event.
    */
-  #wanted(selector: InNamespace<Selector>): Wanted | ChangeCounts {
-    const selection = selectionOf(selector);
+  #resolveSelector(selector: WithTopicRef<Selector>): EventSearchRequest | ChangeCounts {
+    const selection = compileEventSelector(selector);
     const topic = this.#catalog.find(selector.topic);
     if (topic !== undefined) return { topic, selection, unknown: new Set() };
     const counts = new ChangeCounts();
@@ -275,8 +278,8 @@ export class EventChanges {
     return counts;
   }
 
-  async #changeFound(topic: Topic, search: Search, how: ChangeRun): Promise<void> {
-    let batch: Matches[] = [];
+  async #changeFound(topic: Topic, search: EventSearch, how: ChangeRun): Promise<void> {
+    let batch: MatchingOffsets[] = [];
     let events = 0;
     for (const found of search) {
       if (found === undefined) await how.pause();
@@ -293,7 +296,11 @@ export class EventChanges {
   }
 
   /** Changes the events of the batch, using as many operations as necessary. */
-  async #changeBatch(topic: Topic, batch: readonly Matches[], how: ChangeRun): Promise<void> {
+  async #changeBatch(
+    topic: Topic,
+    batch: readonly MatchingOffsets[],
+    how: ChangeRun,
+  ): Promise<void> {
     let at = 0;
     while (at < batch.length) {
       const changed = await this.#shard.execute((tx) => {
@@ -304,7 +311,7 @@ export class EventChanges {
         if (how.change.kind === "cancel") tx.useReserve();
         const step = new ChangeStep(tx, how.change, this.#hooks);
         let next = at;
-        while (next < batch.length && !step.isFull) step.add(batch[next++] as Matches);
+        while (next < batch.length && !step.isFull) step.add(batch[next++] as MatchingOffsets);
         const result = step.store();
         at = next;
         return result;
@@ -315,9 +322,9 @@ export class EventChanges {
   }
 
   /** Removes the id's entry from the dedup index: its event no longer exists. */
-  #forgetId({ partition, offset }: Place, block: Block): void {
+  #forgetId({ partition, offset }: EventLocation, block: Block): void {
     const start = block.start(offset - block.firstOffset);
-    const id = findId(block.bytes, start, start + block.length(offset - block.firstOffset));
+    const id = findIdRange(block.bytes, start, start + block.length(offset - block.firstOffset));
     const hash1 = mixHash1(partition.topic.id, hashId1(block.bytes, id.start, id.end));
     const hash2 = mixHash2(partition.topic.id, hashId2(block.bytes, id.start, id.end));
     this.#dedup.remove(hash1, hash2, partition.number, offset);
@@ -325,7 +332,7 @@ export class EventChanges {
 }
 
 /** Splits the matches into slices of bounded size, because a block may have thousands of events. */
-function* inSlices({ partition, offsets }: Matches): Generator<Matches> {
+function* inSlices({ partition, offsets }: MatchingOffsets): Generator<MatchingOffsets> {
   for (let at = 0; at < offsets.length; at += SLICE_EVENTS) {
     yield { partition, offsets: offsets.slice(at, at + SLICE_EVENTS) };
   }
@@ -335,14 +342,14 @@ function* inSlices({ partition, offsets }: Matches): Generator<Matches> {
 class ChangeStep {
   readonly #pending: PendingChanges;
   readonly #fired: FiredChanges;
-  readonly #change: PendingChange;
+  readonly #change: EventChange;
   readonly #counts = new ChangeCounts();
   readonly #tx: Transaction;
   readonly #hooks: StepHooks;
   readonly #changed: ChangedEvent[] = [];
   #events = 0;
 
-  constructor(tx: Transaction, change: PendingChange, hooks: StepHooks) {
+  constructor(tx: Transaction, change: EventChange, hooks: StepHooks) {
     this.#tx = tx;
     this.#hooks = hooks;
     this.#pending = new PendingChanges(tx, change, hooks);
@@ -356,7 +363,7 @@ class ChangeStep {
     return this.#events >= CHANGED_EVENTS || bytes >= CHANGED_BYTES;
   }
 
-  add({ partition, offsets }: Matches): void {
+  add({ partition, offsets }: MatchingOffsets): void {
     this.#events += offsets.length + LOOKUP_EVENTS;
     for (const offset of offsets) {
       const place = { partition, offset };

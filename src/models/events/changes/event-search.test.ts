@@ -5,8 +5,8 @@ import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { subscribeInbox } from "../../../../test/support/model-inbox.ts";
 import { searchEvents } from "./event-search.ts";
 import type { Selector } from "./select.ts";
-import { selectionOf } from "./select.ts";
-import { findStored } from "../topics/lookup.ts";
+import { compileEventSelector } from "./select.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 
 const topic = "t";
 
@@ -33,14 +33,14 @@ async function opened(t: TestContext) {
     const unknown = new Set<string>();
     const wanted = {
       topic: model.catalog.get(topic),
-      selection: selectionOf({ topic, ...selector }),
+      selection: compileEventSelector({ topic, ...selector }),
       unknown,
     };
     const views = { tip: shard.tip, view: shard.durable };
     const found = new Set<string>();
     for (const step of searchEvents(views, model.dedup.index, wanted)) {
       for (const offset of step?.offsets ?? []) {
-        const stored = step && findStored(shard.tip, step.partition, offset);
+        const stored = step && findStoredEvent(shard.tip, step.partition, offset);
         found.add(stored?.bytes.toString("utf8", stored.idStart, stored.idEnd) ?? "?");
       }
     }

@@ -8,15 +8,15 @@
  */
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
-import { findById } from "../dedup/find-event.ts";
-import { firstSequence, readFired } from "../topics/fired.ts";
+import { findEventsById } from "../dedup/find-event.ts";
+import { firstFiredSequence, readFiredLog } from "../topics/fired.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
 import { matchBlocks, scanPending } from "./pending-scan.ts";
-import type { Matches } from "./pending-scan.ts";
-import { decodeFailed } from "../groups/retry.ts";
+import type { MatchingOffsets } from "./pending-scan.ts";
+import { decodeFailedEvent } from "../groups/retry.ts";
 import { idMatcher } from "./select.ts";
-import type { EventMatcher, Selection } from "./select.ts";
+import type { EventMatcher, EventSelection } from "./select.ts";
 import type { Topic } from "../topics/topic.ts";
 
 /** The number of ids that a search looks up between two pauses. */
@@ -32,17 +32,21 @@ export interface SearchViews {
   readonly view: ReadView;
 }
 
-export type Search = Generator<Matches | undefined, void>;
+export type EventSearch = Generator<MatchingOffsets | undefined, void>;
 
-export interface Wanted {
+export interface EventSearchRequest {
   readonly topic: Topic;
-  readonly selection: Selection;
+  readonly selection: EventSelection;
   /** The search adds each requested id that it does not find to this set. */
   readonly unknown: Set<string>;
 }
 
 /** Returns a search for the selected events of the topic. */
-export function searchEvents(views: SearchViews, index: DedupIndex, wanted: Wanted): Search {
+export function searchEvents(
+  views: SearchViews,
+  index: DedupIndex,
+  wanted: EventSearchRequest,
+): EventSearch {
   const { topic, selection, unknown } = wanted;
   if (selection.kind === "matching") return searchAll(views.view, topic, selection.matches);
   return searchIds(views, index, { topic, ids: selection.ids, unknown });
@@ -52,22 +56,26 @@ export function searchEvents(views: SearchViews, index: DedupIndex, wanted: Want
  * Scans for ids that were published so often that the dedup index does not list all of their events
  * (see `Found`).
  */
-export function* searchRepeated(view: ReadView, topic: Topic, ids: ReadonlySet<string>): Search {
+export function* searchRepeatedIds(
+  view: ReadView,
+  topic: Topic,
+  ids: ReadonlySet<string>,
+): EventSearch {
   if (ids.size > 0) yield* searchAll(view, topic, idMatcher(ids));
 }
 
 function* searchIds(
   views: SearchViews,
   index: DedupIndex,
-  wanted: Omit<Wanted, "selection"> & { readonly ids: ReadonlySet<string> },
-): Search {
+  wanted: Omit<EventSearchRequest, "selection"> & { readonly ids: ReadonlySet<string> },
+): EventSearch {
   const { topic, ids, unknown } = wanted;
   const found = new Map<Partition, OffsetSet>();
   const often = new Set<string>();
   let looked = 0;
   for (const id of ids) {
     // Read the newest state, so that an id is found even before its publish is durable.
-    const known = findById({ tip: views.tip, view: views.tip }, index, { topic, id });
+    const known = findEventsById({ tip: views.tip, view: views.tip }, index, { topic, id });
     const places = known.hasMore ? [] : known.places;
     if (known.hasMore) often.add(id);
     else if (places.length === 0) unknown.add(id);
@@ -80,10 +88,10 @@ function* searchIds(
   }
   // Yield the events in offset order, so that each block is read and written once.
   for (const [partition, offsets] of found) yield* inParts(partition, offsets);
-  yield* searchRepeated(views.view, topic, often);
+  yield* searchRepeatedIds(views.view, topic, often);
 }
 
-function* searchAll(view: ReadView, topic: Topic, matches: EventMatcher): Search {
+function* searchAll(view: ReadView, topic: Topic, matches: EventMatcher): EventSearch {
   for (const partition of topic.partitions) {
     yield* scanPending(view, partition, matches);
     yield* scanFired(view, partition, matches);
@@ -92,17 +100,17 @@ function* searchAll(view: ReadView, topic: Topic, matches: EventMatcher): Search
 }
 
 /** Scans the fired events that some group may not have finished, or all if there is no group. */
-function* scanFired(view: ReadView, partition: Partition, matches: EventMatcher): Search {
+function* scanFired(view: ReadView, partition: Partition, matches: EventMatcher): EventSearch {
   let from = Number.POSITIVE_INFINITY;
   for (const { ephemeral, settledSequence } of partition.positions) {
     if (!ephemeral) from = Math.min(from, settledSequence);
   }
-  if (from === Number.POSITIVE_INFINITY) from = firstSequence(view, partition);
+  if (from === Number.POSITIVE_INFINITY) from = firstFiredSequence(view, partition);
   const to = partition.nextSequence;
   while (from < to) {
     const offsets = new OffsetSet();
     while (from < to && !offsets.isFull) {
-      const spans = readFired(view, partition, { from, to, eventsMax: FIRED_PER_STEP });
+      const spans = readFiredLog(view, partition, { from, to, eventsMax: FIRED_PER_STEP });
       for (const { offset, count } of spans) offsets.add(offset, count);
       const last = spans.at(-1);
       from = last === undefined ? to : last.sequence + last.count;
@@ -112,13 +120,13 @@ function* scanFired(view: ReadView, partition: Partition, matches: EventMatcher)
   }
 }
 
-function* scanRetries(view: ReadView, partition: Partition, matches: EventMatcher): Search {
+function* scanRetries(view: ReadView, partition: Partition, matches: EventMatcher): EventSearch {
   let examined = 0;
   for (const group of partition.positions) {
     // Yield the events in offset order, so that each block is written once.
     const offsets = new OffsetSet();
     for (const { offset, value } of group.rowsIn(view)) {
-      const { event } = decodeFailed(value);
+      const { event } = decodeFailedEvent(value);
       const bytes = Buffer.from(event.buffer, event.byteOffset, event.length);
       if (matches(bytes, 0, bytes.length)) offsets.add(offset, 1);
       if (++examined % RETRIES_PER_STEP === 0) yield undefined;
@@ -127,7 +135,7 @@ function* scanRetries(view: ReadView, partition: Partition, matches: EventMatche
   }
 }
 
-function* inParts(partition: Partition, offsets: OffsetSet): Search {
+function* inParts(partition: Partition, offsets: OffsetSet): EventSearch {
   for (let offset = offsets.next(0); offset >= 0;) {
     const part: number[] = [];
     for (; offset >= 0 && part.length < IDS_PER_STEP; offset = offsets.next(offset + 1)) {

@@ -13,11 +13,18 @@
 export type EventState = "pending" | "ready" | "retrying" | "running" | "acknowledged" | "dead";
 
 /** The states in order of precedence, highest first. */
-const byWeight = ["running", "retrying", "ready", "dead", "acknowledged", "pending"] as const;
+const statesByPrecedence = [
+  "running",
+  "retrying",
+  "ready",
+  "dead",
+  "acknowledged",
+  "pending",
+] as const;
 
 /** Combines an event's states in several groups by precedence. Returns `ready` for no groups. */
-export function heaviest(states: readonly EventState[]): EventState {
-  return byWeight.find((state) => states.includes(state)) ?? "ready";
+export function combineGroupStates(states: readonly EventState[]): EventState {
+  return statesByPrecedence.find((state) => states.includes(state)) ?? "ready";
 }
 
 /** Returns whether a consumer may still process an event in this state. */

@@ -14,16 +14,16 @@ import type { Block } from "../topics/block.ts";
 import { replaceBlock } from "../topics/edited-block.ts";
 import type { EventState } from "./event-state.ts";
 import { isUnfinished } from "./event-state.ts";
-import type { Place } from "../dedup/find-event.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import { FiredStates } from "./fired-states.ts";
 import type { FiredEvent } from "./fired-states.ts";
 import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
-import type { FiredListener } from "../topics/fired-listener.ts";
+import type { GroupPartitionState } from "../topics/fired-listener.ts";
 import type { Partition } from "../topics/partition.ts";
 import { scheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
-import type { Notes } from "../topics/note.ts";
+import type { HistoryRecorder } from "../topics/note.ts";
 import { changeNote } from "../topics/note.ts";
 
 export interface FiredChangeHooks {
@@ -32,17 +32,17 @@ export interface FiredChangeHooks {
   /** Revokes a delivery whose event was cancelled. */
   revoke(delivery: Delivery): void;
   /** Called when the cancellation is durable. `block` is the block from before the change. */
-  onCancelled(place: Place, block: Block): void;
+  onCancelled(place: EventLocation, block: Block): void;
   /** Publishes encoded events without checking for duplicate ids, and returns their offsets. */
   publish(tx: Transaction, partition: Partition, events: readonly Uint8Array[]): number[];
-  readonly history: Notes;
+  readonly history: HistoryRecorder;
 }
 
 /** An event that is being rescheduled, and the groups that have already finished it. */
 interface Move {
   readonly change: FiredEvent;
   readonly event: Uint8Array;
-  readonly doneIn: readonly FiredListener[];
+  readonly doneIn: readonly GroupPartitionState[];
 }
 
 export class FiredChanges {
@@ -66,7 +66,7 @@ export class FiredChanges {
   }
 
   /** Adds the event unless it is finished, and returns its state. */
-  add(place: Place): EventState {
+  add(place: EventLocation): EventState {
     const change = this.#states.find(place);
     const state = this.#states.of(change);
     if (!isUnfinished(state)) return state;
@@ -79,7 +79,7 @@ export class FiredChanges {
     return state;
   }
 
-  has({ partition, offset }: Place): boolean {
+  has({ partition, offset }: EventLocation): boolean {
     return this.#changes.get(partition)?.has(offset) === true;
   }
 

@@ -3,22 +3,26 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { Block } from "../topics/block.ts";
 import { findDueSpan } from "../topics/due-index.ts";
 import type { EventState } from "./event-state.ts";
-import { heaviest } from "./event-state.ts";
-import type { Place } from "../dedup/find-event.ts";
+import { combineGroupStates } from "./event-state.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import { findFiredSpan, findFiredSpanNear } from "../topics/fired-place.ts";
 import type { Delivery } from "../groups/group.ts";
-import { findBlock, findStored } from "../topics/lookup.ts";
-import type { FiredListener, FiredPlace } from "../topics/fired-listener.ts";
+import { findBlock, findStoredEvent } from "../topics/lookup.ts";
+import type { GroupPartitionState, FiredEventLocation } from "../topics/fired-listener.ts";
 import type { Partition } from "../topics/partition.ts";
 
-export interface FiredEvent extends FiredPlace {
+export interface FiredEvent extends FiredEventLocation {
   readonly partition: Partition;
   /** The block that contains the event, or undefined if the event was removed from its block. */
   readonly block: Block | undefined;
 }
 
 /** Returns the state of an event. `open` lists the deliveries that consumers currently hold. */
-export function stateAt(view: ReadView, open: Iterable<Delivery>, place: Place): EventState {
+export function eventStateAt(
+  view: ReadView,
+  open: Iterable<Delivery>,
+  place: EventLocation,
+): EventState {
   // Check this first, because searching the fired log is slow for an overdue event that has not
   // fired yet.
   if (isPending(view, place)) return "pending";
@@ -26,8 +30,8 @@ export function stateAt(view: ReadView, open: Iterable<Delivery>, place: Place):
   return states.of(states.find(place));
 }
 
-export function isPending(view: ReadView, { partition, offset }: Place): boolean {
-  const due = findStored(view, partition, offset)?.due;
+export function isPending(view: ReadView, { partition, offset }: EventLocation): boolean {
+  const due = findStoredEvent(view, partition, offset)?.due;
   return due !== undefined && findDueSpan(view, partition, { due, offset }) !== undefined;
 }
 
@@ -39,7 +43,7 @@ export class FiredStates {
   readonly #view: ReadView;
   readonly #open: Iterable<Delivery>;
   /** The open delivery of each event, by group and offset. It is built on the second lookup. */
-  #holders: Map<FiredListener, Map<number, Delivery>> | undefined;
+  #holders: Map<GroupPartitionState, Map<number, Delivery>> | undefined;
   #holderRequests = 0;
   /**
    * The block and span of the previous lookup, cached because lookups often come in offset order.
@@ -53,7 +57,7 @@ export class FiredStates {
   }
 
   /** Reads the event's block and its span in the fired log, if they still exist. */
-  find({ partition, offset }: Place): FiredEvent {
+  find({ partition, offset }: EventLocation): FiredEvent {
     const view = this.#view;
     const last = this.#last?.partition === partition ? this.#last : undefined;
     const block = isIn(last?.block, offset) ? last?.block : findBlock(view, partition, offset);
@@ -76,11 +80,11 @@ export class FiredStates {
       if (!group.ephemeral) states.push(this.in(group, event));
     }
     if (states.length === 0 && event.block === undefined) return "acknowledged";
-    return heaviest(states);
+    return combineGroupStates(states);
   }
 
   /** Returns the event's state in one group. */
-  in(group: FiredListener, event: FiredEvent): EventState {
+  in(group: GroupPartitionState, event: FiredEvent): EventState {
     const state = group.whereIs(this.#view, event);
     if (state !== "out") return state;
     const holder = this.holderOf(group, event.offset);
@@ -91,7 +95,7 @@ export class FiredStates {
   }
 
   /** Returns the group's open delivery that contains the event, if there is one. */
-  holderOf(group: FiredListener, offset: number): Delivery | undefined {
+  holderOf(group: GroupPartitionState, offset: number): Delivery | undefined {
     if (this.#holderRequests++ === 0) return findHolder(this.#open, group, offset);
     this.#holders ??= holdersOf(this.#open);
     return this.#holders.get(group)?.get(offset);
@@ -103,7 +107,7 @@ function isIn(block: Block | undefined, offset: number): boolean {
 }
 
 /** Finds the delivery that contains an event. As in holdersOf(), the last match wins. */
-function findHolder(open: Iterable<Delivery>, group: FiredListener, offset: number) {
+function findHolder(open: Iterable<Delivery>, group: GroupPartitionState, offset: number) {
   let holder: Delivery | undefined;
   for (const delivery of open) {
     for (const { at, retry } of delivery.retries) {
@@ -117,9 +121,9 @@ function findHolder(open: Iterable<Delivery>, group: FiredListener, offset: numb
   return holder;
 }
 
-function holdersOf(open: Iterable<Delivery>): Map<FiredListener, Map<number, Delivery>> {
-  const holders = new Map<FiredListener, Map<number, Delivery>>();
-  const add = (group: FiredListener, offset: number, delivery: Delivery): void => {
+function holdersOf(open: Iterable<Delivery>): Map<GroupPartitionState, Map<number, Delivery>> {
+  const holders = new Map<GroupPartitionState, Map<number, Delivery>>();
+  const add = (group: GroupPartitionState, offset: number, delivery: Delivery): void => {
     let byOffset = holders.get(group);
     if (byOffset === undefined) holders.set(group, (byOffset = new Map()));
     byOffset.set(offset, delivery);

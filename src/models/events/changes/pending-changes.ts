@@ -14,16 +14,16 @@ import type { Block } from "../topics/block.ts";
 import { deleteDueSpan, dueSpanKey, findDueSpan, putDueSpan } from "../topics/due-index.ts";
 import type { BlockChange } from "../topics/edited-block.ts";
 import { replaceBlock } from "../topics/edited-block.ts";
-import { appendFired } from "../topics/fired.ts";
-import type { Place } from "../dedup/find-event.ts";
+import { appendFiredLog } from "../topics/fired.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
-import type { Notes } from "../topics/note.ts";
+import type { HistoryRecorder } from "../topics/note.ts";
 import { changeNote } from "../topics/note.ts";
 
-export type PendingChange =
+export type EventChange =
   | { readonly kind: "cancel" }
   | { readonly kind: "reschedule"; readonly at: number };
 
@@ -36,8 +36,8 @@ export interface PendingChangeHooks {
   /** Called when events that fired immediately have become durable. */
   onFired(partition: Partition, spans: readonly FiredSpan[]): void;
   /** Called when the cancellation is durable. `block` is the block from before the change. */
-  onCancelled(place: Place, block: Block): void;
-  readonly history: Notes;
+  onCancelled(place: EventLocation, block: Block): void;
+  readonly history: HistoryRecorder;
 }
 
 /** An unmodified block, and which of its events are to be changed. */
@@ -66,14 +66,14 @@ class PartitionEdits {
 
 export class PendingChanges {
   readonly #tx: Transaction;
-  readonly #change: PendingChange;
+  readonly #change: EventChange;
   readonly #hooks: PendingChangeHooks;
   readonly #partitions = new Map<Partition, PartitionEdits>();
   /** Whether the events are rescheduled to a time that has already come. */
   readonly #isDue: boolean;
   #bytes = 0;
 
-  constructor(tx: Transaction, change: PendingChange, hooks: PendingChangeHooks) {
+  constructor(tx: Transaction, change: EventChange, hooks: PendingChangeHooks) {
     this.#tx = tx;
     this.#change = change;
     this.#hooks = hooks;
@@ -86,7 +86,7 @@ export class PendingChanges {
   }
 
   /** Adds the event and returns true if it is pending. Nothing is written until store(). */
-  add({ partition, offset }: Place): boolean {
+  add({ partition, offset }: EventLocation): boolean {
     let edits = this.#partitions.get(partition);
     if (edits === undefined) {
       edits = new PartitionEdits(partition);
@@ -167,7 +167,7 @@ export class PendingChanges {
     for (const edit of edits.blocks.values()) replaceBlock(tx, partition, { ...edit, change });
     if (change.kind === "cancel") {
       partition.cancelled += offsets.length;
-      this.#tellCancelled(edits);
+      this.#reportCancelled(edits);
     } else this.#move(partition, spansOfOffsets(offsets, change.due), change);
     putCheckpoint(tx, partition);
   }
@@ -196,7 +196,7 @@ export class PendingChanges {
     }
   }
 
-  #tellCancelled({ partition, blocks }: PartitionEdits): void {
+  #reportCancelled({ partition, blocks }: PartitionEdits): void {
     this.#tx.onDurable(() => {
       for (const { block, isChanged } of blocks.values()) {
         for (let k = isChanged.indexOf(1); k >= 0; k = isChanged.indexOf(1, k + 1)) {
@@ -214,7 +214,7 @@ export class PendingChanges {
   ): void {
     const tx = this.#tx;
     if (this.#isDue) {
-      const fired = appendFired(tx, partition, { spans, scheduledFrom: at });
+      const fired = appendFiredLog(tx, partition, { spans, scheduledFrom: at });
       tx.onDurable(() => this.#hooks.onFired(partition, fired));
       return;
     }

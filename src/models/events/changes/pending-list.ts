@@ -7,7 +7,7 @@ import type { LongReads } from "../topics/long-reads.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { mergePending } from "./pending-merge.ts";
 import type { TimePosition } from "./pending-merge.ts";
-import { PageRoom, answerBytes } from "../topics/page-size.ts";
+import { PageByteBudget, eventResponseBytes } from "../topics/page-size.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { DecodedEvent } from "../messages/stored-event.ts";
 import { decodeEvent } from "../messages/stored-event.ts";
@@ -51,7 +51,7 @@ class PageReader {
   readonly #range: PendingRange;
   readonly #items: DecodedEvent[] = [];
   #position: TimePosition;
-  readonly #room = new PageRoom();
+  readonly #budget = new PageByteBudget();
   #isFull = false;
   #isAtEnd = false;
 
@@ -97,7 +97,7 @@ class PageReader {
     const { createdAt } = block;
     const bytes = block.event(position);
     const event = decodeEvent({ bytes, partition: partition.number, offset, createdAt });
-    if (this.#room.take(answerBytes(event))) this.#items.push(event);
+    if (this.#budget.take(eventResponseBytes(event))) this.#items.push(event);
     else this.#isFull = true;
     return !this.#isFull;
   }

@@ -19,7 +19,7 @@ const ROWS_PER_STEP = 1024;
 const EVENTS_PER_STEP = 2048;
 
 /** The offsets of matching events in one partition. */
-export interface Matches {
+export interface MatchingOffsets {
   readonly partition: Partition;
   readonly offsets: readonly number[];
 }
@@ -29,7 +29,7 @@ export function* scanPending(
   view: ReadView,
   partition: Partition,
   matches: EventMatcher,
-): Generator<Matches | undefined, void> {
+): Generator<MatchingOffsets | undefined, void> {
   let start: Key | undefined = partition.duesPrefix;
   while (start !== undefined) {
     const offsets = new OffsetSet();
@@ -69,7 +69,7 @@ export function* matchBlocks(
   view: ReadView,
   partition: Partition,
   wanted: { readonly offsets: OffsetSet; readonly matches: EventMatcher },
-): Generator<Matches | undefined, void> {
+): Generator<MatchingOffsets | undefined, void> {
   const { offsets, matches } = wanted;
   let examined = 0;
   for (let offset = offsets.next(0); offset >= 0;) {

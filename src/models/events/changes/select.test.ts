@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bytesField, varintField } from "../../../base/protobuf.ts";
-import { idMatcher, selectionOf } from "./select.ts";
+import { idMatcher, compileEventSelector } from "./select.ts";
 import type { EventMatcher, Selector } from "./select.ts";
 
 const topic = "t";
@@ -11,7 +11,7 @@ function tag(key: string, value: string): Buffer {
 }
 
 function matcherOf(selector: Omit<Selector, "topic">): EventMatcher {
-  const selection = selectionOf({ topic, ...selector });
+  const selection = compileEventSelector({ topic, ...selector });
   assert.ok(selection.kind === "matching");
   return selection.matches;
 }
@@ -63,7 +63,7 @@ for (const [name, meta, tags, expected] of tagged) {
 }
 
 test("selectionOf() removes repeated ids; idMatcher() compares whole ids", () => {
-  const selection = selectionOf({ topic, ids: ["a", "über-1", "a"] });
+  const selection = compileEventSelector({ topic, ids: ["a", "über-1", "a"] });
   assert.ok(selection.kind === "ids");
   assert.deepEqual([...selection.ids], ["a", "über-1"]);
   assert.equal(isMatch(idMatcher(selection.ids), id), true);
@@ -79,6 +79,6 @@ test("selectionOf() reports what is wrong with a selector", () => {
     [{ meta: {} }, /at least one tag/],
   ];
   for (const [selector, pattern] of wrong) {
-    assert.throws(() => selectionOf({ topic, ...selector }), pattern);
+    assert.throws(() => compileEventSelector({ topic, ...selector }), pattern);
   }
 });

@@ -2,9 +2,9 @@
 import { CronosError } from "../../../base/errors.ts";
 import { textOfNumber } from "../../../base/number-text.ts";
 import { checkWellFormed } from "../../../base/well-formed.ts";
-import type { InNamespace } from "../messages/topic-ref.ts";
+import type { WithTopicRef } from "../messages/topic-ref.ts";
 import { FieldReader } from "../messages/field-reader.ts";
-import { findId } from "../messages/stored-event.ts";
+import { findIdRange } from "../messages/stored-event.ts";
 
 /** The maximum number of ids in one selector. */
 export const SELECTED_IDS_MAX = 100_000;
@@ -20,7 +20,7 @@ export interface Selector {
 /** Returns whether the event encoded in bytes[start … end) matches. */
 export type EventMatcher = (bytes: Buffer, start: number, end: number) => boolean;
 
-export type Selection =
+export type EventSelection =
   | { readonly kind: "ids"; readonly ids: ReadonlySet<string> }
   | { readonly kind: "matching"; readonly matches: EventMatcher };
 
@@ -29,7 +29,7 @@ const reader = new FieldReader();
 const entryReader = new FieldReader();
 
 /** Compiles a selector. Throws INVALID_ARGUMENT if the selector is invalid. */
-export function selectionOf(selector: InNamespace<Selector>): Selection {
+export function compileEventSelector(selector: WithTopicRef<Selector>): EventSelection {
   const { ids, prefix, meta } = selector;
   const given = [ids, prefix, meta].filter((part) => part !== undefined).length;
   if (given !== 1) {
@@ -43,7 +43,7 @@ export function selectionOf(selector: InNamespace<Selector>): Selection {
 /** Matches events with one of these ids. */
 export function idMatcher(ids: ReadonlySet<string>): EventMatcher {
   return (bytes, start, end) => {
-    const place = findId(bytes, start, end);
+    const place = findIdRange(bytes, start, end);
     return ids.has(bytes.toString("utf8", place.start, place.end));
   };
 }
@@ -64,7 +64,7 @@ export function prefixMatcher(prefix: string): EventMatcher {
   checkWellFormed("Event selector prefix", prefix);
   const wanted = Buffer.from(prefix, "utf8");
   return (bytes, start, end) => {
-    const id = findId(bytes, start, end);
+    const id = findIdRange(bytes, start, end);
     if (id.end - id.start < wanted.length) return false;
     return wanted.compare(bytes, id.start, id.start + wanted.length) === 0;
   };

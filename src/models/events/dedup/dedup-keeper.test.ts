@@ -8,12 +8,12 @@ import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { Shard } from "../../../shard/shard.ts";
 import { openMemoryTree } from "../../../store/memory/memory-tree.ts";
 import { Catalog } from "../topics/catalog.ts";
-import { DedupKeeper } from "./dedup-keeper.ts";
+import { DedupMaintenance } from "./dedup-keeper.ts";
 import { TABLE_ENTRIES_MAX } from "./dedup-table.ts";
 import { EventList } from "../messages/event-list.ts";
 import { loadPartition } from "../topics/partition-checkpoint.ts";
 import { Publisher } from "../publish/publish.ts";
-import { dedupReachKey, partitionKey } from "../topics/rows.ts";
+import { dedupCoverageKey, partitionKey } from "../topics/rows.ts";
 import type { TopicSettings } from "../topics/topic.ts";
 
 const hour = 3_600_000;
@@ -42,14 +42,14 @@ class Database {
     onRemoved: () => {},
     onPartitions: () => {},
   });
-  readonly keeper: DedupKeeper;
+  readonly keeper: DedupMaintenance;
   readonly #publisher: Publisher;
   readonly #list = new EventList();
 
   constructor(clock: SimulatedClock, shard: Shard) {
     this.clock = clock;
     this.shard = shard;
-    this.keeper = new DedupKeeper(shard, clock, this.catalog);
+    this.keeper = new DedupMaintenance(shard, clock, this.catalog);
     this.#publisher = new Publisher(this.catalog, this.keeper.index, {
       wallNow: () => clock.now(),
       onPublished: (partition, { bytes }) => this.keeper.published(partition, bytes),
@@ -121,7 +121,7 @@ class Database {
   }
 
   get reach(): number {
-    const value = this.shard.tip.get(dedupReachKey(1, 0));
+    const value = this.shard.tip.get(dedupCoverageKey(1, 0));
     return value === undefined ? 0 : Buffer.from(value).readUIntLE(0, 6);
   }
 
@@ -132,7 +132,7 @@ class Database {
   }
 }
 
-test("DedupKeeper.start() knows the ids of stored blocks", async () => {
+test("DedupMaintenance.start() knows the ids of stored blocks", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   let database = await Database.open(log, clock);
@@ -143,7 +143,7 @@ test("DedupKeeper.start() knows the ids of stored blocks", async () => {
   assert.equal(database.publishRange(1000, 1010), 0);
 });
 
-test("DedupKeeper.start() does not advance the coverage too early when the ids fill several tables", async () => {
+test("DedupMaintenance.start() does not advance the coverage too early when the ids fill several tables", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   const count = TABLE_ENTRIES_MAX + 20_000;
@@ -163,7 +163,7 @@ test("DedupKeeper.start() does not advance the coverage too early when the ids f
   assert.equal(database.publish(sample), sample.length);
 });
 
-test("DedupKeeper.published() flushes ids before too many uncovered bytes accumulate", async () => {
+test("DedupMaintenance.published() flushes ids before too many uncovered bytes accumulate", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   let database = await Database.open(log, clock);
@@ -180,7 +180,7 @@ test("DedupKeeper.published() flushes ids before too many uncovered bytes accumu
   assert.equal(database.publish(ids), ids.length);
 });
 
-test("DedupKeeper gives a duplicate the original's offset after a restart", async () => {
+test("DedupMaintenance gives a duplicate the original's offset after a restart", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   let database = await Database.open(log, clock);
@@ -195,7 +195,7 @@ test("DedupKeeper gives a duplicate the original's offset after a restart", asyn
   assert.equal(database.offset("a"), first);
 });
 
-test("DedupKeeper.published() also advances the coverage over repeated ids", async () => {
+test("DedupMaintenance.published() also advances the coverage over repeated ids", async () => {
   const database = await Database.open(new MemoryLog(), new SimulatedClock());
   database.publish(["a", "b", "c", "d"]);
   database.keeper.index.freeze();
@@ -208,7 +208,7 @@ test("DedupKeeper.published() also advances the coverage over repeated ids", asy
   assert.ok(database.reach > 30);
 });
 
-test("DedupKeeper.expire() drops segments that are too old", async () => {
+test("DedupMaintenance.expire() drops segments that are too old", async () => {
   const clock = new SimulatedClock();
   const database = await Database.open(new MemoryLog(), clock);
   for (let k = 0; k < 5; k++) {
@@ -223,7 +223,7 @@ test("DedupKeeper.expire() drops segments that are too old", async () => {
   }
 });
 
-test("DedupKeeper stays exact when the log fails", async () => {
+test("DedupMaintenance stays exact when the log fails", async () => {
   const log = new MemoryLog();
   const clock = new SimulatedClock();
   const database = await Database.open(log, clock);

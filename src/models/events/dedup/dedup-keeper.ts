@@ -16,17 +16,17 @@ import { Block } from "../topics/block.ts";
 import type { Catalog } from "../topics/catalog.ts";
 import { mixHash1, mixHash2 } from "./dedup-hash.ts";
 import type { CoverageWriter } from "./dedup.ts";
-import { DedupIndex, REPLACED_MAX } from "./dedup.ts";
+import { DedupIndex, REPLACED_ENTRIES_MAX } from "./dedup.ts";
 import { hashId1, hashId2 } from "../messages/event-list.ts";
-import { hashesOf } from "./find-event.ts";
+import { dedupHashesOf } from "./find-event.ts";
 import { progressOf } from "./known-id.ts";
-import type { StoredAt } from "./known-id.ts";
-import type { NeededId } from "./needed-ids.ts";
-import { findStored } from "../topics/lookup.ts";
+import type { LocatedEvent } from "./known-id.ts";
+import type { IdToRetain } from "./needed-ids.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
-import { blockKeyOffset, dedupReachKey } from "../topics/rows.ts";
-import { findId } from "../messages/stored-event.ts";
+import { blockKeyOffset, dedupCoverageKey } from "../topics/rows.ts";
+import { findIdRange } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
 
 /**
@@ -45,12 +45,12 @@ const SEGMENTS_MAX = 16;
 const FILLED_BYTES_MAX = 16 * 1024 * 1024;
 const FILLED_IDS_MAX = 50_000;
 
-interface BlockPlace {
+interface PartitionBlock {
   readonly partition: Partition;
   readonly block: Block;
 }
 
-export class DedupKeeper {
+export class DedupMaintenance {
   readonly index: DedupIndex;
   readonly #shard: Shard;
   readonly #clock: Clock;
@@ -107,7 +107,7 @@ export class DedupKeeper {
    * Indexes a block that was moved here from another shard. The block's topic is still closed, so
    * `topic` is a temporary open copy.
    */
-  arrived(view: ReadView, topic: Topic, place: BlockPlace): void {
+  arrived(view: ReadView, topic: Topic, place: PartitionBlock): void {
     this.#addBlock(view, topic, place);
     this.#schedule();
   }
@@ -131,9 +131,9 @@ export class DedupKeeper {
   }
 
   /** Ensures that the event has an index entry that survives expire(before). */
-  renew({ topic, number }: Partition, { offset, event }: NeededId, before: number): void {
-    const { start, end } = findId(event, 0, event.length);
-    const hashes = hashesOf(topic, event.subarray(start, end));
+  renew({ topic, number }: Partition, { offset, event }: IdToRetain, before: number): void {
+    const { start, end } = findIdRange(event, 0, event.length);
+    const hashes = dedupHashesOf(topic, event.subarray(start, end));
     this.index.renew(hashes, this.#shard.tip, { partition: number, offset, before });
   }
 
@@ -207,7 +207,7 @@ export class DedupKeeper {
       for (const { partition, offset } of reach) {
         const { topic, number } = partition;
         if (this.#catalog.find(topic.ref) !== topic) continue;
-        const value = tx.reserve(dedupReachKey(topic.id, number), 6);
+        const value = tx.reserve(dedupCoverageKey(topic.id, number), 6);
         value.writeUIntLE(offset, 0, 6);
         putCheckpoint(tx, partition);
       }
@@ -216,7 +216,7 @@ export class DedupKeeper {
 
   /** Adds the ids from those blocks of the partition that no segment covers yet. */
   #readBlocks(view: ReadView, topic: Topic, partition: Partition): void {
-    const value = view.get(dedupReachKey(topic.id, partition.number));
+    const value = view.get(dedupCoverageKey(topic.id, partition.number));
     const from = value === undefined ? 0 : Buffer.from(value).readUIntLE(0, 6);
     const { blocksPrefix, blocksEnd } = partition;
     let isRead = false;
@@ -230,7 +230,7 @@ export class DedupKeeper {
     if (isRead) this.#touched.add(partition);
   }
 
-  #addBlock(view: ReadView, topic: Topic, { partition, block }: BlockPlace): void {
+  #addBlock(view: ReadView, topic: Topic, { partition, block }: PartitionBlock): void {
     for (let k = 0; k < block.count; k++) {
       if (block.length(k) > 0) this.#addStored(view, topic, { partition, block, position: k });
     }
@@ -244,23 +244,23 @@ export class DedupKeeper {
   #addStored(
     view: ReadView,
     topic: Topic,
-    event: BlockPlace & { readonly position: number },
+    event: PartitionBlock & { readonly position: number },
   ): void {
     const { partition, block, position } = event;
     const { bytes, createdAt } = block;
     const start = block.start(position);
-    const id = findId(bytes, start, start + block.length(position));
+    const id = findIdRange(bytes, start, start + block.length(position));
     const hash1 = mixHash1(topic.id, hashId1(bytes, id.start, id.end));
     const hash2 = mixHash2(topic.id, hashId2(bytes, id.start, id.end));
     const own = { partition: partition.number, offset: block.firstOffset + position };
-    let first: StoredAt | undefined;
+    let first: LocatedEvent | undefined;
     let entries = 0;
     this.#filledIds++;
     const isThere = this.index.candidates(hash1, hash2, view, (number, offset) => {
       if (number === own.partition && offset === own.offset) return true;
       entries++;
       const other = first === undefined ? topic.partitionAt(number) : undefined;
-      const stored = other && findStored(view, other, offset);
+      const stored = other && findStoredEvent(view, other, offset);
       if (other === undefined || stored === undefined || stored.createdAt > createdAt) return false;
       if (bytes.compare(stored.bytes, stored.idStart, stored.idEnd, id.start, id.end) === 0) {
         first = { partition: other, offset, stored };
@@ -269,7 +269,7 @@ export class DedupKeeper {
     });
     if (isThere) return;
     if (first !== undefined) {
-      const isFull = entries >= REPLACED_MAX;
+      const isFull = entries >= REPLACED_ENTRIES_MAX;
       // While a topic is being moved to this shard, its groups are not known yet.
       const isOpen = this.#catalog.find(topic.ref) === topic;
       if (isOpen ? progressOf(view, first) === "unfinished" : isFull) {

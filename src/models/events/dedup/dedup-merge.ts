@@ -9,7 +9,7 @@ import { MergedCursors } from "../../segments/merged-cursors.ts";
 import { segmentsToMerge } from "../../segments/segments-to-merge.ts";
 import type { EntrySource } from "./dedup-segment-writer.ts";
 import type { DedupSegment } from "./dedup-segment.ts";
-import { PAGE_ENTRIES, readPage } from "./dedup-segment.ts";
+import { PAGE_ENTRIES, readDedupPage } from "./dedup-segment.ts";
 import { ENTRY_WORDS } from "./dedup-table.ts";
 
 /** The number of segments of similar size that are merged into one. */
@@ -46,7 +46,7 @@ class DedupSegmentCursor implements SegmentCursor {
     this.at += ENTRY_WORDS;
     if (this.at < this.words.length) return true;
     if (this.#page * PAGE_ENTRIES >= this.#segment.entries) return false;
-    this.words = readPage(view, this.#segment, this.#page++);
+    this.words = readDedupPage(view, this.#segment, this.#page++);
     this.at = 0;
     return true;
   }

@@ -8,7 +8,13 @@
 import { assert } from "../../../base/assert.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { addToFilter, filterWords } from "../../../base/bloom-filter.ts";
-import { DedupSegment, PAGE_ENTRIES, PAGE_WORDS, entryPages, putMeta } from "./dedup-segment.ts";
+import {
+  DedupSegment,
+  PAGE_ENTRIES,
+  PAGE_WORDS,
+  entryPageCount,
+  putDedupSegmentMeta,
+} from "./dedup-segment.ts";
 import type { DedupSegmentMeta } from "./dedup-segment.ts";
 import { ENTRY_WORDS } from "./dedup-table.ts";
 import { dedupPageKey } from "../topics/rows.ts";
@@ -38,7 +44,7 @@ export class DedupSegmentWriter {
     assert(source.entries > 0, "A segment must have entries");
     this.id = id;
     this.#source = source;
-    this.#pages = entryPages(source.entries);
+    this.#pages = entryPageCount(source.entries);
     this.#filterWords = filterWords(source.entries);
     this.#summary = new Uint32Array(this.#filterWords + this.#pages);
     this.#filter = this.#summary.subarray(0, this.#filterWords);
@@ -64,7 +70,7 @@ export class DedupSegmentWriter {
   finish(tx: Transaction, newest: number): DedupSegment {
     const { entries } = this.#source;
     const meta: DedupSegmentMeta = { id: this.id, entries, filterWords: this.#filterWords, newest };
-    putMeta(tx, meta);
+    putDedupSegmentMeta(tx, meta);
     return new DedupSegment(meta, this.#summary);
   }
 

@@ -54,7 +54,7 @@ export interface DedupSegmentMeta {
 }
 
 /** Returns the number of pages needed for this many entries. */
-export function entryPages(entries: number): number {
+export function entryPageCount(entries: number): number {
   return Math.ceil(entries / PAGE_ENTRIES);
 }
 
@@ -68,7 +68,7 @@ export class DedupSegment {
   readonly #firstHashes: Uint32Array;
 
   constructor(meta: DedupSegmentMeta, summary: Uint32Array) {
-    const pages = entryPages(meta.entries);
+    const pages = entryPageCount(meta.entries);
     assert(summary.length === meta.filterWords + pages, "A summary has a hash for every page");
     this.id = meta.id;
     this.entries = meta.entries;
@@ -91,7 +91,7 @@ export class DedupSegment {
   candidates(hashes: readonly [number, number], view: ReadView, visit: CandidateVisitor): boolean {
     const [hash1, hash2] = hashes;
     for (let page = this.#firstPage(hash1); page < this.#firstHashes.length; page++) {
-      const words = readPage(view, this, page);
+      const words = readDedupPage(view, this, page);
       for (let at = firstEntry(words, hash1); at < words.length; at += ENTRY_WORDS) {
         if (words[at] !== hash1 || (words[at + 1] as number) > hash2) return false;
         if (words[at + 1] !== hash2) continue;
@@ -132,7 +132,7 @@ function firstEntry(words: Uint32Array, hash1: number): number {
 }
 
 /** Reads an entry page as 32-bit words. */
-export function readPage(
+export function readDedupPage(
   view: ReadView,
   segment: { readonly id: number; readonly entries: number },
   page: number,
@@ -181,7 +181,7 @@ function readMeta(id: number, row: Uint8Array): DedupSegmentMeta {
 }
 
 function readSummary(view: ReadView, meta: DedupSegmentMeta): Uint32Array {
-  const pages = entryPages(meta.entries);
+  const pages = entryPageCount(meta.entries);
   const summary = new Uint32Array(meta.filterWords + pages);
   for (let at = 0, page = pages; at < summary.length; at += PAGE_WORDS, page++) {
     const count = Math.min(PAGE_WORDS, summary.length - at);
@@ -191,7 +191,7 @@ function readSummary(view: ReadView, meta: DedupSegmentMeta): Uint32Array {
 }
 
 /** Writes the meta row, which marks the segment as complete. */
-export function putMeta(tx: Transaction, meta: DedupSegmentMeta): void {
+export function putDedupSegmentMeta(tx: Transaction, meta: DedupSegmentMeta): void {
   const bytes = Buffer.alloc(META_BYTES);
   bytes[0] = VERSION;
   bytes.writeUInt32LE(meta.entries, 1);

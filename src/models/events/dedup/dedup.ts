@@ -44,12 +44,12 @@ const SEGMENT_ID_MAX = 0xffffffff;
  * id shared by all events would fill the index. A search that finds this many must scan the events
  * for the rest.
  */
-export const REPEATS_MAX = 64;
+export const ID_REPEATS_MAX = 64;
 /**
  * The approximate number of entries that a table keeps for the finished, replaced events of one id.
  * It is limited because every lookup of the id visits them, and an id may be replaced indefinitely.
  */
-export const REPLACED_MAX = 16;
+export const REPLACED_ENTRIES_MAX = 16;
 
 interface FrozenTable {
   readonly table: DedupTable;
@@ -180,7 +180,7 @@ export class DedupIndex {
     this.#active.add(hash1, hash2, partition, offset);
   }
 
-  /** Visits the locations that addRepeat() added for these hashes. See REPEATS_MAX. */
+  /** Visits the locations that addRepeat() added for these hashes. See ID_REPEATS_MAX. */
   repeats(
     [hash1, hash2]: readonly [number, number],
     view: ReadView,
@@ -196,7 +196,7 @@ export class DedupIndex {
     place: { readonly partition: number; readonly offset: number },
   ): void {
     let count = 0;
-    if (this.repeats(hashes, view, () => ++count >= REPEATS_MAX)) return;
+    if (this.repeats(hashes, view, () => ++count >= ID_REPEATS_MAX)) return;
     this.add(repeatedHash1(hashes[0]), hashes[1], place.partition, place.offset);
   }
 
@@ -255,7 +255,7 @@ export class DedupIndex {
 
   /**
    * Indexes an existing event again, unless it has an entry that survives `expire(before)`. If its
-   * id already has REPEATS_MAX entries, the event is added as a repeat.
+   * id already has ID_REPEATS_MAX entries, the event is added as a repeat.
    */
   renew(
     [hash1, hash2]: readonly [number, number],
@@ -272,7 +272,7 @@ export class DedupIndex {
     if (this.#visit([repeatedHash1(hash1), hash2], { view, since: before }, isOwn)) return;
     others = 0;
     if (this.#visit([hash1, hash2], { view, since: before }, isOwn)) return;
-    if (others < REPEATS_MAX) this.add(hash1, hash2, partition, offset);
+    if (others < ID_REPEATS_MAX) this.add(hash1, hash2, partition, offset);
     else this.addRepeat([hash1, hash2], view, event);
   }
 

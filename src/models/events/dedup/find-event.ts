@@ -4,11 +4,11 @@
  * the id for just as long (id-blocks.ts).
  */
 import type { ReadView } from "../../../store/base-tree.ts";
-import { REPEATS_MAX } from "./dedup.ts";
+import { ID_REPEATS_MAX } from "./dedup.ts";
 import type { DedupIndex } from "./dedup.ts";
 import { mixHash1, mixHash2 } from "./dedup-hash.ts";
 import { hashId1, hashId2 } from "../messages/event-list.ts";
-import { findBlock, findStored } from "../topics/lookup.ts";
+import { findBlock, findStoredEvent } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { blockKeyOffset } from "../topics/rows.ts";
 import { Block } from "../topics/block.ts";
@@ -16,14 +16,14 @@ import type { Topic } from "../topics/topic.ts";
 import { keyU48 } from "../../../base/key.ts";
 
 /** The location of a stored event. */
-export interface Place {
+export interface EventLocation {
   readonly partition: Partition;
   readonly offset: number;
 }
 
-export interface Found {
+export interface IdLookupResult {
   /** The locations of the original event and of later events with the same id. */
-  readonly places: readonly Place[];
+  readonly places: readonly EventLocation[];
   /** Whether the id was published so often that more events may exist, which only a scan finds. */
   readonly hasMore: boolean;
 }
@@ -32,15 +32,15 @@ export interface Found {
  * Finds the topic's events with this id that exist in `view`. The index itself is read from `tip`
  * (the newest state).
  */
-export function findById(
+export function findEventsById(
   views: { readonly tip: ReadView; readonly view: ReadView },
   index: DedupIndex,
   event: { readonly topic: Topic; readonly id: string },
-): Found {
+): IdLookupResult {
   const { topic } = event;
   const id = Buffer.from(event.id, "utf8");
-  const [hash1, hash2] = hashesOf(topic, id);
-  const places: Place[] = [];
+  const [hash1, hash2] = dedupHashesOf(topic, id);
+  const places: EventLocation[] = [];
   let repeats = 0;
   const visit = (number: number, offset: number): boolean => {
     repeats++;
@@ -48,7 +48,7 @@ export function findById(
     if (partition === undefined) return false;
     // A publish that was undone and then repeated leaves two entries for one location.
     if (places.some((each) => each.partition === partition && each.offset === offset)) return false;
-    const stored = findStored(views.view, partition, offset);
+    const stored = findStoredEvent(views.view, partition, offset);
     if (stored === undefined) return false;
     if (id.compare(stored.bytes, stored.idStart, stored.idEnd) !== 0) return false;
     places.push({ partition, offset });
@@ -57,11 +57,14 @@ export function findById(
   index.candidates(hash1, hash2, views.tip, visit);
   repeats = 0;
   index.repeats([hash1, hash2], views.tip, visit);
-  return { places, hasMore: repeats >= REPEATS_MAX };
+  return { places, hasMore: repeats >= ID_REPEATS_MAX };
 }
 
 /** Returns the two hashes under which the dedup index stores an event id of this topic. */
-export function hashesOf(topic: { readonly id: number }, id: Buffer): readonly [number, number] {
+export function dedupHashesOf(
+  topic: { readonly id: number },
+  id: Buffer,
+): readonly [number, number] {
   return [
     mixHash1(topic.id, hashId1(id, 0, id.length)),
     mixHash2(topic.id, hashId2(id, 0, id.length)),
@@ -69,8 +72,11 @@ export function hashesOf(topic: { readonly id: number }, id: Buffer): readonly [
 }
 
 /** Returns the location of the newest of these events that has not been removed. */
-export function newestOf(view: ReadView, places: readonly Place[]): Place | undefined {
-  let newest: Place | undefined;
+export function newestEventOf(
+  view: ReadView,
+  places: readonly EventLocation[],
+): EventLocation | undefined {
+  let newest: EventLocation | undefined;
   let newestAt = -1;
   for (const place of places) {
     const block = findBlock(view, place.partition, place.offset);
@@ -83,7 +89,7 @@ export function newestOf(view: ReadView, places: readonly Place[]): Place | unde
 }
 
 /** Returns the end offset of the partition's blocks that were created before `before` (Unix ms). */
-export function endOfOlder(view: ReadView, partition: Partition, before: number): number {
+export function endOffsetBefore(view: ReadView, partition: Partition, before: number): number {
   let low = 0;
   let high = partition.nextOffset;
   // Shard time does not go back, so blocks are in the order in which they were created.

@@ -6,10 +6,10 @@ import {
   consumedUntil,
   expireFinishTimes,
   GRACE_MS_MAX,
-  graceMs,
-  lastFinish,
-  noteFinished,
-  ROW_OFFSETS,
+  dedupGraceMs,
+  lastFinishTime,
+  recordFinishTime,
+  FINISH_TIMES_PER_ROW,
 } from "./finish-times.ts";
 
 function opened() {
@@ -17,14 +17,15 @@ function opened() {
   const { store, partition } = fixture;
   const finish = (now: number, span: { offset: number; count: number }, ephemeral = false) => {
     store.now = shardTimeMs(now);
-    store.run((tx) => noteFinished(tx, { partition, ephemeral }, { due: 100, ...span }));
+    store.run((tx) => recordFinishTime(tx, { partition, ephemeral }, { due: 100, ...span }));
   };
-  const last = (offset: number, end = offset + 1) => lastFinish(store, partition, { offset, end });
+  const last = (offset: number, end = offset + 1) =>
+    lastFinishTime(store, partition, { offset, end });
   const rows = (): number => store.range("", undefined).length;
   return { fixture, store, partition, finish, last, rows };
 }
 
-test("graceMs() is 1% of dedupTtlMs, up to a limit", () => {
+test("dedupGraceMs() is 1% of dedupTtlMs, up to a limit", () => {
   const { fixture, partition } = opened();
   for (const [ttl, grace] of [
     [0, 0],
@@ -33,11 +34,11 @@ test("graceMs() is 1% of dedupTtlMs, up to a limit", () => {
     [7e8, GRACE_MS_MAX],
   ] as const) {
     fixture.settings.dedupTtlMs = ttl;
-    assert.equal(graceMs(partition), grace);
+    assert.equal(dedupGraceMs(partition), grace);
   }
 });
 
-test("noteFinished() stores nothing within the grace period, and exact times after it", () => {
+test("recordFinishTime() stores nothing within the grace period, and exact times after it", () => {
   const { finish, last, rows } = opened();
   finish(110, { offset: 0, count: 100 });
   assert.equal(rows(), 0);
@@ -48,7 +49,7 @@ test("noteFinished() stores nothing within the grace period, and exact times aft
   assert.deepEqual([last(0, 10), last(0, 15), last(0, 16), last(17, 99)], [0, 111, 500, 111]);
 });
 
-test("noteFinished() counts a private subscription only where there is no group", () => {
+test("recordFinishTime() counts a private subscription only where there is no group", () => {
   const { fixture, store, partition, finish, rows } = opened();
   fixture.settle(0);
   finish(900, { offset: 0, count: 1 }, true);
@@ -60,13 +61,13 @@ test("noteFinished() counts a private subscription only where there is no group"
 
 test("expireFinishTimes() deletes old rows in batches", () => {
   const { store, partition, finish, last, rows } = opened();
-  finish(200, { offset: 0, count: 1500 * ROW_OFFSETS });
+  finish(200, { offset: 0, count: 1500 * FINISH_TIMES_PER_ROW });
   finish(300, { offset: 5, count: 1 });
   const expire = (from = 0) => {
     return store.run((tx) => expireFinishTimes(tx, partition, { from, until: 200 }));
   };
   const first = expire();
-  assert.deepEqual(first, { next: 1024 * ROW_OFFSETS, hasKept: true });
+  assert.deepEqual(first, { next: 1024 * FINISH_TIMES_PER_ROW, hasKept: true });
   assert.deepEqual(expire(first.next), { next: undefined, hasKept: false });
   assert.deepEqual([rows(), last(5)], [1, 300]);
 });

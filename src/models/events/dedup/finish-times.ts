@@ -21,7 +21,7 @@ import type { Partition } from "../topics/partition.ts";
 import { consumedKey, finishTimesPrefix, prefixEnd, readLastOffset } from "../topics/rows.ts";
 
 export const GRACE_MS_MAX = 600_000;
-export const ROW_OFFSETS = 16;
+export const FINISH_TIMES_PER_ROW = 16;
 const TIME_BYTES = 6;
 /** An upper bound of the space that the key of either kind of row takes in a log record. */
 const KEY_BYTES = 32;
@@ -29,31 +29,31 @@ const KEY_BYTES = 32;
 const OPERATION_ROWS = 1024;
 
 /** Returns the grace period: how much longer than `dedupTtlMs` an id may be remembered. */
-export function graceMs({ topic }: Partition): number {
+export function dedupGraceMs({ topic }: Partition): number {
   return Math.min(Math.floor(topic.settings.dedupTtlMs / 100), GRACE_MS_MAX);
 }
 
 /** Records that a group has acknowledged these events or made them dead letters. */
-export function noteFinished(
+export function recordFinishTime(
   tx: Transaction,
   { partition, ephemeral }: { readonly partition: Partition; readonly ephemeral: boolean },
   { due, offset, count }: DueSpan,
 ): void {
   if (partition.topic.settings.dedupTtlMs === 0) return;
   if (ephemeral) return noteConsumed(tx, partition, due);
-  if (tx.now <= due + graceMs(partition)) return;
+  if (tx.now <= due + dedupGraceMs(partition)) return;
   for (let at = offset; at < offset + count;) {
     const key = rowKey(partition, at);
-    const row = Buffer.alloc(ROW_OFFSETS * TIME_BYTES);
+    const row = Buffer.alloc(FINISH_TIMES_PER_ROW * TIME_BYTES);
     row.set(tx.get(key) ?? []);
-    do row.writeUIntLE(tx.now, (at % ROW_OFFSETS) * TIME_BYTES, TIME_BYTES);
-    while (++at < offset + count && at % ROW_OFFSETS !== 0);
+    do row.writeUIntLE(tx.now, (at % FINISH_TIMES_PER_ROW) * TIME_BYTES, TIME_BYTES);
+    while (++at < offset + count && at % FINISH_TIMES_PER_ROW !== 0);
     putWithReserve(tx, key, row);
   }
 }
 
 /** Returns the latest stored finish time of the events in [offset, end), or 0 if there is none. */
-export function lastFinish(
+export function lastFinishTime(
   view: ReadView,
   partition: Partition,
   { offset, end }: { readonly offset: number; readonly end: number },
@@ -94,7 +94,7 @@ export function expireFinishTimes(
   const expired = rows.filter(([, row]) => Math.max(...timesOf(row)) <= until);
   for (const [key] of expired) tx.delete(key);
   const last = rows[OPERATION_ROWS - 1];
-  const next = last === undefined ? undefined : readLastOffset(last[0]) + ROW_OFFSETS;
+  const next = last === undefined ? undefined : readLastOffset(last[0]) + FINISH_TIMES_PER_ROW;
   return { next, hasKept: expired.length < rows.length };
 }
 
@@ -103,7 +103,7 @@ function noteConsumed(tx: Transaction, partition: Partition, due: number): void 
   if (due <= consumedUntil(tx, partition)) return;
   // Add the grace period, so that the row is written only once per grace period.
   const value = Buffer.alloc(TIME_BYTES);
-  value.writeUIntLE(due + graceMs(partition), 0, TIME_BYTES);
+  value.writeUIntLE(due + dedupGraceMs(partition), 0, TIME_BYTES);
   putWithReserve(tx, consumedKey(partition.topic.id, partition.number), value);
 }
 
@@ -115,7 +115,7 @@ function putWithReserve(tx: Transaction, key: Key, value: Buffer): void {
 
 /** Returns the key of the row that holds the finish time of this offset. */
 function rowKey(partition: Partition, offset: number): Key {
-  return keyAt(partition, offset - (offset % ROW_OFFSETS));
+  return keyAt(partition, offset - (offset % FINISH_TIMES_PER_ROW));
 }
 
 function keyAt({ topic, number }: Partition, offset: number): Key {

@@ -7,43 +7,43 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { findDueSpan } from "../topics/due-index.ts";
 import type { GroupEventState } from "../topics/fired-listener.ts";
 import { findFiredSpan } from "../topics/fired-place.ts";
-import type { StoredPlace } from "../topics/lookup.ts";
+import type { StoredEventBytes } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
-import { consumedUntil, graceMs, lastFinish } from "./finish-times.ts";
+import { consumedUntil, dedupGraceMs, lastFinishTime } from "./finish-times.ts";
 
-export interface StoredAt {
+export interface LocatedEvent {
   readonly partition: Partition;
   readonly offset: number;
-  readonly stored: StoredPlace;
+  readonly stored: StoredEventBytes;
 }
 
 /** The creation time and location of a stored event. */
-export type Origin = readonly [createdAt: number, partition: number, offset: number];
+export type EventOrigin = readonly [createdAt: number, partition: number, offset: number];
 
 /**
  * Returns whether `event` was stored before `other`. `replace` and `allowDuplicate` can leave
  * several remembered events with one id. A duplicate gets the receipt of the oldest, because the
  * order in the index changes with restarts and moves.
  */
-export function isOlder(event: Origin, other: Origin | undefined): boolean {
+export function isOlderOrigin(event: EventOrigin, other: EventOrigin | undefined): boolean {
   if (other === undefined) return true;
   return (event[0] - other[0] || event[1] - other[1] || event[2] - other[2]) < 0;
 }
 
 /** An event's progress across all groups. A `dead` event is finished, but may be redriven. */
-export type Progress = "unfinished" | "dead" | "finished";
+export type EventProgress = "unfinished" | "dead" | "finished";
 
 /**
  * Returns whether the event's id still causes duplicates. `now` must be wall-clock time, because
  * shard time may be far ahead and would expire the id early.
  */
-export function isRemembered(view: ReadView, event: StoredAt, now: number): boolean {
+export function isIdRemembered(view: ReadView, event: LocatedEvent, now: number): boolean {
   const { partition, offset, stored } = event;
   const { dedupTtlMs } = partition.topic.settings;
   if (dedupTtlMs === 0) return false;
   // No event is finished before it is due, so nearly all duplicates need no further read.
-  if (stored.due + graceMs(partition) + dedupTtlMs > now) return true;
-  const finishedAt = lastFinish(view, partition, { offset, end: offset + 1 });
+  if (stored.due + dedupGraceMs(partition) + dedupTtlMs > now) return true;
+  const finishedAt = lastFinishTime(view, partition, { offset, end: offset + 1 });
   if (finishedAt > 0 && finishedAt + dedupTtlMs > now) return true;
   return progressOf(view, event) === "unfinished";
 }
@@ -52,7 +52,10 @@ export function isRemembered(view: ReadView, event: StoredAt, now: number): bool
  * Returns the event's progress. It is unfinished until every group has acknowledged it or made it a
  * dead letter.
  */
-export function progressOf(view: ReadView, { partition, offset, stored }: StoredAt): Progress {
+export function progressOf(
+  view: ReadView,
+  { partition, offset, stored }: LocatedEvent,
+): EventProgress {
   const { due, isRemoved } = stored;
   const isPending = !isRemoved && findDueSpan(view, partition, { due, offset }) !== undefined;
   if (isPending) return "unfinished";

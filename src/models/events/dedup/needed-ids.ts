@@ -12,7 +12,7 @@ import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { Block } from "../topics/block.ts";
 import { dueSpanOf } from "../topics/due-index.ts";
 import { firstSequenceSince } from "../topics/fired-place.ts";
-import { firedRowSpans, firstSequence, rowKeyOf } from "../topics/fired.ts";
+import { firedRowSpans, firstFiredSequence, firedRowKeyAt } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { OffsetSet } from "../topics/offset-set.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -24,8 +24,8 @@ import {
   prefixEnd,
   readLastOffset,
 } from "../topics/rows.ts";
-import { endOfOlder } from "./find-event.ts";
-import { consumedUntil, graceMs, ROW_OFFSETS } from "./finish-times.ts";
+import { endOffsetBefore } from "./find-event.ts";
+import { consumedUntil, dedupGraceMs, FINISH_TIMES_PER_ROW } from "./finish-times.ts";
 
 /** The limits on the rows and bytes that are read between two pauses (about 1 ms of work). */
 const ROWS_PER_STEP = 512;
@@ -33,7 +33,7 @@ const BYTES_PER_STEP = 256 * 1024;
 /** The number of events yielded between two pauses. The caller looks each up in the index. */
 const EVENTS_PER_STEP = 512;
 
-export interface NeededId {
+export interface IdToRetain {
   readonly offset: number;
   /** The encoded event, or only its id field if retention has removed the rest. */
   readonly event: Buffer;
@@ -48,12 +48,12 @@ interface Offsets {
  * Yields the partition's events that were created before `before` and must stay in the dedup index.
  * `now` is wall-clock time.
  */
-export function* neededIds(
+export function* idsToRetain(
   view: ReadView,
   partition: Partition,
   { before, now }: { readonly before: number; readonly now: number },
-): Generator<NeededId | undefined, void> {
-  const end = endOfOlder(view, partition, before);
+): Generator<IdToRetain | undefined, void> {
+  const end = endOffsetBefore(view, partition, before);
   if (end === 0) return;
   let offsets = new OffsetSet();
   for (const found of neededOffsets(view, partition, { end, now })) {
@@ -94,14 +94,14 @@ function* neededOffsets(
   }
   const times = finishTimesPrefix(partition.topic.id, partition.number);
   for (const row of inSteps(view, times, times + keyU48(end))) {
-    yield row && { offset: readLastOffset(row[0]), count: ROW_OFFSETS };
+    yield row && { offset: readLastOffset(row[0]), count: FINISH_TIMES_PER_ROW };
   }
   // An event that was due at this time or later is remembered even if it was finished immediately.
-  const dueSince = now - partition.topic.settings.dedupTtlMs - graceMs(partition) + 1;
-  const log = { low: firstSequence(view, partition), high: partition.nextSequence };
+  const dueSince = now - partition.topic.settings.dedupTtlMs - dedupGraceMs(partition) + 1;
+  const log = { low: firstFiredSequence(view, partition), high: partition.nextSequence };
   const recent = firstSequenceSince(view, partition, { ...log, time: dueSince });
   const from = Math.min(recent, firstUnsettled(view, partition, log));
-  for (const row of inSteps(view, rowKeyOf(view, partition, from), partition.firedEnd)) {
+  for (const row of inSteps(view, firedRowKeyAt(view, partition, from), partition.firedEnd)) {
     if (row === undefined) yield undefined;
     else yield* firedRowSpans(row);
   }
@@ -145,7 +145,7 @@ function* idsAt(
   view: ReadView,
   partition: Partition,
   offsets: OffsetSet,
-): Generator<NeededId | undefined> {
+): Generator<IdToRetain | undefined> {
   let block: Block | undefined;
   let examined = 0;
   for (let offset = offsets.next(0); offset >= 0; offset = offsets.next(offset + 1)) {

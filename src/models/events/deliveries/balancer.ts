@@ -14,25 +14,25 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Delivery, Group, Member, TakenRetry, TakenSpan } from "../groups/group.ts";
 
 /** The interval between two checks of a group. */
-const LOOK_MS = 100;
+const CHECK_INTERVAL_MS = 100;
 const SILENCE_MS = 1000;
 /** The interval at which the window of a silent member is doubled again. */
-const AGAIN_MS = 200;
+const DOUBLING_INTERVAL_MS = 200;
 /** The longest time that an event waits in a busy member's buffer while another member is idle. */
 const BUFFERED_MS = 1000;
 
 /** The methods of `Dispatcher` that the balancer uses. */
-interface HandOut {
+interface BalancerDispatcher {
   takeBack(member: Member, deliveries: readonly Delivery[], reason: string): void;
   requestPump(group: Group): void;
 }
 
 export class Balancer {
   readonly #clock: Clock;
-  readonly #dispatcher: HandOut;
+  readonly #dispatcher: BalancerDispatcher;
   #closed = false;
 
-  constructor(clock: Clock, dispatcher: HandOut) {
+  constructor(clock: Clock, dispatcher: BalancerDispatcher) {
     this.#clock = clock;
     this.#dispatcher = dispatcher;
   }
@@ -45,16 +45,16 @@ export class Balancer {
   watch(group: Group): void {
     if (group.look !== undefined) return;
     if (!hasSurplus(group) && !isUneven(group) && !mayInvertPriorities(group)) return;
-    group.look = this.#clock.after(LOOK_MS, () => {
+    group.look = this.#clock.after(CHECK_INTERVAL_MS, () => {
       group.look = undefined;
       if (this.#closed) return;
       if (mayInvertPriorities(group)) this.#shareUrgent(group);
       if (isUneven(group)) this.#share(group);
-      else this.#handOutSurplus(group);
+      else this.#growSilentWindows(group);
     });
   }
 
-  #handOutSurplus(group: Group): void {
+  #growSilentWindows(group: Group): void {
     const now = this.#clock.monotonic();
     const members = Array.from(group.members.values());
     // Members that responded recently will take the remaining events.
@@ -63,7 +63,7 @@ export class Balancer {
       if (!couldTakeMore(member)) continue;
       member.allowedAt ??= now;
       if (now < member.allowedAt + SILENCE_MS) continue;
-      member.allowedAt = now - SILENCE_MS + AGAIN_MS;
+      member.allowedAt = now - SILENCE_MS + DOUBLING_INTERVAL_MS;
       member.pace.allow(member.pace.window * 2);
       member.queueUp();
     }

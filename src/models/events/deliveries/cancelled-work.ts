@@ -47,7 +47,7 @@ export class CancelledWork {
     this.extend(delivery, ms);
   }
 
-  /** Adds the group's tracked deliveries to its limiter again, after Limiter.forgetWork(). */
+  /** Adds the group's tracked deliveries to its limiter again, after GroupLimiter.forgetWork(). */
   countAgain(group: Group): void {
     for (const delivery of this.#all.keys()) if (delivery.group === group) count(delivery);
   }

@@ -7,7 +7,7 @@
  *                                events in progress                   buffered events
  *   closed                       stay with their handlers             are requeued
  *   disconnected                 fail (a retry or a dead letter)      are requeued
- *   disconnected, may reconnect  fail after RETURN_MS if it does not  are requeued
+ *   disconnected, may reconnect  fail after RECONNECT_TIMEOUT_MS if it does not  are requeued
  *   the database closes          are requeued                         are requeued
  */
 import { CronosError } from "../../../base/errors.ts";
@@ -21,15 +21,15 @@ import type { Dispatcher } from "./dispatcher.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { Member } from "../groups/group.ts";
 import type { Delivery, Group, MovedMember, Subscriber } from "../groups/group.ts";
-import { checkReached } from "../groups/groups.ts";
+import { checkSeekOffset } from "../groups/groups.ts";
 import type { Groups, SeekTarget } from "../groups/groups.ts";
-import { newName } from "../groups/new-name.ts";
+import { randomName } from "../groups/new-name.ts";
 import type { DeliveryResponses } from "./delivery-responses.ts";
-import { RETURN_MS } from "./leases.ts";
-import { comeBack } from "./returning-member.ts";
-import type { Settler } from "./settler.ts";
+import { RECONNECT_TIMEOUT_MS } from "./leases.ts";
+import { reclaimDeliveries } from "./returning-member.ts";
+import type { DeliverySettler } from "./settler.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
-import { movedAway } from "../topics/topic.ts";
+import { topicMovedError } from "../topics/topic.ts";
 import type { Topic } from "../topics/topic.ts";
 
 /** The default credits of a private subscription, which does not share its events with others. */
@@ -70,7 +70,7 @@ export interface SubscribeRequest {
 }
 
 /** How a subscription ended. */
-export type Ending =
+export type SubscriptionEnding =
   | { readonly kind: "closed" }
   /**
    * The consumer has disconnected, and its events in progress fail with `error`. If `brokeOn` names
@@ -84,7 +84,7 @@ export interface ConsumersOptions {
   readonly catalog: Catalog;
   readonly groups: Groups;
   readonly dispatcher: Dispatcher;
-  readonly settler: Settler;
+  readonly settler: DeliverySettler;
   readonly responses: DeliveryResponses;
   readonly results: EventResults;
   /** The maximum credits of a subscription. */
@@ -110,9 +110,9 @@ export class Consumers {
   };
   readonly #options: ConsumersOptions;
   readonly #dispatcher: Dispatcher;
-  readonly #settler: Settler;
+  readonly #settler: DeliverySettler;
   /** Ephemeral groups whose subscription ended, and that are to be removed. */
-  readonly #left = new Set<Group>();
+  readonly #endedGroups = new Set<Group>();
   /** The maximum credits of a subscription. A change affects only new subscriptions. */
   creditsMax: number;
 
@@ -129,9 +129,9 @@ export class Consumers {
     const topic = subscriber.moved === undefined ? catalog.find(request.topic) : undefined;
     const coming = topic && this.claim(topic, request.group);
     if (coming !== undefined) await coming;
-    const id = request.subscriptionId ?? newName(random, "subscription");
+    const id = request.subscriptionId ?? randomName(random, "subscription");
     const given = request.group ?? request.moved?.group ?? request.privateGroup?.name;
-    const name = given ?? newName(random, "ephemeral");
+    const name = given ?? randomName(random, "ephemeral");
     // Skip the write if possible, so that a polling client does not wait each time for other
     // clients' writes to become durable.
     const known = request.isBrief === true ? this.#completeGroup(request.topic, name) : undefined;
@@ -158,7 +158,7 @@ export class Consumers {
   }
 
   /** Ends a subscription. */
-  async leave(member: Member, ending: Ending): Promise<void> {
+  async leave(member: Member, ending: SubscriptionEnding): Promise<void> {
     const { group } = member;
     if (group.members.get(member.id) !== member) return;
     this.#settler.flush();
@@ -168,7 +168,7 @@ export class Consumers {
 
   /** Removes an ephemeral group and a provisional topic, unless a subscription still uses them. */
   async #removeIfUnused(group: Group): Promise<void> {
-    if (group.ephemeral) this.#left.add(group);
+    if (group.ephemeral) this.#endedGroups.add(group);
     else if (group.topic.awaited !== "forget") return;
     // If the shard accepts no writes now, the next consumer that leaves tries again.
     await this.#options.shard
@@ -198,10 +198,10 @@ export class Consumers {
   async seek(group: Group, partition: number | undefined, target: SeekTarget): Promise<void> {
     this.#settler.flush();
     await this.#options.shard.execute((tx) => {
-      this.#checkThere(group);
+      this.#checkExists(group);
       const { topic } = group;
       const partitions = partition === undefined ? topic.partitions : [topic.partition(partition)];
-      if (partition !== undefined || !topic.isDivided) checkReached(target, partitions);
+      if (partition !== undefined || !topic.isDivided) checkSeekOffset(target, partitions);
       for (const each of partitions) {
         const known = group.partitions.get(each.number);
         if (known !== undefined) this.#seek(tx, { group, at: known, target });
@@ -214,7 +214,7 @@ export class Consumers {
   /** Ends the group's subscriptions and removes it. */
   async removeGroup(group: Group): Promise<void> {
     await this.#options.shard.execute((tx) => {
-      this.#checkThere(group);
+      this.#checkExists(group);
       this.#options.groups.remove(tx, group);
       this.#options.results.skipping(tx, group.topic);
       tx.onApplied(() => {
@@ -250,9 +250,9 @@ export class Consumers {
    * Rebuilds the set of ephemeral groups to remove, after the groups were loaded from their rows.
    */
   reload(groups: Iterable<Group>): void {
-    this.#left.clear();
+    this.#endedGroups.clear();
     for (const group of groups) {
-      if (group.ephemeral && group.members.size === 0) this.#left.add(group);
+      if (group.ephemeral && group.members.size === 0) this.#endedGroups.add(group);
     }
   }
 
@@ -264,10 +264,10 @@ export class Consumers {
 
   /** Removes the ephemeral groups whose subscription has ended. */
   removeLeft(tx: Transaction): void {
-    const left = [...this.#left].filter(({ isInUse }) => !isInUse);
-    for (const group of left) if (this.#isThere(group)) this.#options.groups.remove(tx, group);
+    const left = [...this.#endedGroups].filter(({ isInUse }) => !isInUse);
+    for (const group of left) if (this.#exists(group)) this.#options.groups.remove(tx, group);
     tx.onApplied(() => {
-      for (const group of left) this.#left.delete(group);
+      for (const group of left) this.#endedGroups.delete(group);
     });
   }
 
@@ -305,7 +305,7 @@ export class Consumers {
       request.partition === undefined ? topic.partitions : topic.withSameKeys(request.partition);
     const isNew = partitions.some(({ number }) => !group.partitions.has(number));
     const isAll = request.partition !== undefined || !topic.isDivided;
-    if (isAll && (isNew || request.replay)) checkReached(request.from, partitions);
+    if (isAll && (isNew || request.replay)) checkSeekOffset(request.from, partitions);
     for (const partition of partitions) {
       const known = group.partitions.get(partition.number);
       const place = { partition, target: request.from };
@@ -339,7 +339,7 @@ export class Consumers {
     request: SubscribeRequest & { readonly id: string },
     subscriber: Subscriber,
   ): Member {
-    this.#checkThere(group);
+    this.#checkExists(group);
     const namesake = group.members.get(request.id);
     const dispatcher = this.#dispatcher;
     let { heldIds } = request.moved ?? request;
@@ -371,7 +371,7 @@ export class Consumers {
     member.join();
     member.hasAnswered = request.moved?.hasAnswered ?? false;
     if (heldIds !== undefined) {
-      comeBack(member, heldIds, {
+      reclaimDeliveries(member, heldIds, {
         dispatcher,
         recall: (id) => this.#options.responses.recover(id),
       });
@@ -385,7 +385,7 @@ export class Consumers {
     return member;
   }
 
-  #remove(member: Member, ending: Ending): void {
+  #remove(member: Member, ending: SubscriptionEnding): void {
     const { group } = member;
     member.leave();
     group.lastRebalanceAt = this.#options.clock.now();
@@ -398,7 +398,7 @@ export class Consumers {
     for (const delivery of member.deliveries) {
       if (delivery.isSettling) continue;
       if (member.isReturning) {
-        this.#dispatcher.extend(delivery, RETURN_MS);
+        this.#dispatcher.extend(delivery, RECONNECT_TIMEOUT_MS);
         continue;
       }
       const isAtFault = brokeOn === undefined || delivery === brokeOn;
@@ -409,17 +409,17 @@ export class Consumers {
   }
 
   /** Returns whether the group and its topic still exist. */
-  #isThere(group: Group): boolean {
+  #exists(group: Group): boolean {
     const { catalog, groups } = this.#options;
     const { topic, name } = group;
     return catalog.find(topic.ref) === topic && groups.of(topic).get(name) === group;
   }
 
-  #checkThere(group: Group): void {
-    if (this.#isThere(group)) return;
+  #checkExists(group: Group): void {
+    if (this.#exists(group)) return;
     // A move replaces the objects of a topic and its groups, but deletes nothing.
     const topic = this.#options.catalog.byId(group.topic.id);
-    if (topic !== undefined && topic !== group.topic) throw movedAway(topic.name);
+    if (topic !== undefined && topic !== group.topic) throw topicMovedError(topic.name);
     throw new CronosError("NOT_FOUND", `Group ${group.name} was deleted`);
   }
 }

@@ -5,7 +5,7 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 
-export function takenAway(id: string): CronosError {
+export function expiredDeliveryIdError(id: string): CronosError {
   const state =
     "its lease expired, it was already settled, its event was cancelled or replaced, or its " +
     "group was moved. Pass the event or its deliveryId, not the event's id";
@@ -13,14 +13,14 @@ export function takenAway(id: string): CronosError {
   return new CronosError("NOT_FOUND", text, { details: { word: "NOSUCHDELIVERY", id } });
 }
 
-export function notFound(details: { readonly isSettled?: true } = {}): CronosError {
+export function unknownDeliveryError(details: { readonly isSettled?: true } = {}): CronosError {
   const text =
     "Delivery is unknown: its lease expired, or its event was already settled, or was cancelled, " +
     "replaced or moved";
   return new CronosError("NOT_FOUND", text, { details });
 }
 
-export function withAnother(): CronosError {
+export function redeliveredError(): CronosError {
   const text = "Delivery has expired: its lease ran out, and another consumer now has its event";
   return new CronosError("NOT_FOUND", text);
 }

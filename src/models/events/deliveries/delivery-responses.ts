@@ -14,10 +14,14 @@ import { acknowledgeDeadLetter } from "../groups/dead-letters.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { Groups } from "../groups/groups.ts";
-import { notFound, takenAway, withAnother } from "./delivery-errors.ts";
-import { groupOf, holderOf, recall } from "./recall.ts";
-import type { RecallParts } from "./recall.ts";
-import type { Outcome, Settler } from "./settler.ts";
+import {
+  unknownDeliveryError,
+  expiredDeliveryIdError,
+  redeliveredError,
+} from "./delivery-errors.ts";
+import { groupOfDelivery, findOpenDelivery, recoverDelivery } from "./recall.ts";
+import type { DeliveryLookupParts } from "./recall.ts";
+import type { DeliveryOutcome, DeliverySettler } from "./settler.ts";
 import type { Topic } from "../topics/topic.ts";
 
 export interface DeliveryResponsesParts {
@@ -26,14 +30,14 @@ export interface DeliveryResponsesParts {
   readonly catalog: Catalog;
   readonly groups: Groups;
   readonly dispatcher: Dispatcher;
-  readonly settler: Settler;
+  readonly settler: DeliverySettler;
   readonly results: EventResults;
 }
 
 export class DeliveryResponses {
   readonly #parts: DeliveryResponsesParts;
   readonly #dispatcher: Dispatcher;
-  readonly #settler: Settler;
+  readonly #settler: DeliverySettler;
   /** The last error that settleIn() threw, which strictly() rethrows. */
   #refusal: CronosError | undefined;
   /** Whether the callback of a transaction is running. */
@@ -46,10 +50,10 @@ export class DeliveryResponses {
   }
 
   /**
-   * Settles a delivery, given as an object or by id; see Settler.settle(). An id stays valid until
-   * its event is settled, even if the delivery has timed out.
+   * Settles a delivery, given as an object or by id; see DeliverySettler.settle(). An id stays
+   * valid until its event is settled, even if the delivery has timed out.
    */
-  settle(delivery: Delivery | string, outcome: Outcome): Promise<number> {
+  settle(delivery: Delivery | string, outcome: DeliveryOutcome): Promise<number> {
     // This call is not allowed inside a transaction's callback. execute() produces the error for
     // that.
     if (this.isInTransaction) return this.#parts.shard.execute(() => 0);
@@ -65,7 +69,7 @@ export class DeliveryResponses {
    * unless the consumer still holds the event, because another consumer would repeat the work. The
    * whole operation must then be undone.
    */
-  settleIn(tx: Transaction, id: string, outcome: Outcome): void {
+  settleIn(tx: Transaction, id: string, outcome: DeliveryOutcome): void {
     const delivery = this.#outOrLeased(id);
     if (delivery !== undefined) {
       tx.onApplied(() => {
@@ -74,7 +78,7 @@ export class DeliveryResponses {
       });
     }
     if (delivery?.isSettling === false) this.#settler.settleIn(tx, delivery, outcome);
-    else if (!this.#isWatched(id)) throw (this.#refusal = takenAway(id));
+    else if (!this.#isWatched(id)) throw (this.#refusal = expiredDeliveryIdError(id));
   }
 
   /** Runs a transaction's callback. Throws if settleIn() threw, even if the callback caught it. */
@@ -99,7 +103,7 @@ export class DeliveryResponses {
     const known = typeof delivery === "string" ? this.#outOrLeased(delivery) : delivery;
     if (known === undefined || !known.isOut || known.isSettling) {
       this.#dispatcher.cancelledWork.extend(delivery, ms);
-      throw notFound();
+      throw unknownDeliveryError();
     }
     const leaseMs = ms ?? known.ackTimeoutMs;
     this.#dispatcher.heardOf(known);
@@ -112,7 +116,8 @@ export class DeliveryResponses {
   /** Stores a progress report. Throws NOT_FOUND if the delivery is not in progress. */
   reportProgress(tx: Transaction, id: string, progress: string): void {
     const delivery = this.#outOrLeased(id);
-    if (delivery === undefined || !delivery.isOut || delivery.isStored) throw notFound();
+    if (delivery === undefined || !delivery.isOut || delivery.isStored)
+      throw unknownDeliveryError();
     for (const { partition, offset } of delivery.events) {
       const place = { partition: delivery.group.topic.partition(partition), offset };
       this.#parts.results.progressed(tx, place, progress);
@@ -163,7 +168,7 @@ export class DeliveryResponses {
     return delivery;
   }
 
-  #answered(delivery: Delivery, outcome: Outcome): Promise<number> {
+  #answered(delivery: Delivery, outcome: DeliveryOutcome): Promise<number> {
     this.#dispatcher.heardOf(delivery);
     if (outcome.ok) this.#keepPace(delivery);
     return this.#settler.settle(delivery, outcome);
@@ -172,7 +177,7 @@ export class DeliveryResponses {
   /** Returns whether the id belongs to a watch-only member, whose events are settled when sent. */
   #isWatched(id: string): boolean {
     const place = this.#dispatcher.open.placeOf(id);
-    const members = place && groupOf(this.#parts, place)?.members.values();
+    const members = place && groupOfDelivery(this.#parts, place)?.members.values();
     return Array.from(members ?? []).some(({ isWatching }) => isWatching);
   }
 
@@ -185,15 +190,15 @@ export class DeliveryResponses {
     member.pace.acknowledged(events.length, { now, workMs, isFull: member.credits <= 0 });
   }
 
-  async #settleLate(id: string, outcome: Outcome): Promise<number> {
+  async #settleLate(id: string, outcome: DeliveryOutcome): Promise<number> {
     const found = this.#recall(id);
-    if (found === undefined) throw notFound();
+    if (found === undefined) throw unknownDeliveryError();
     const { group, place, delivery } = found;
     const { partition, attempt } = place;
     if (outcome.ok) this.#dispatcher.heardLate(group);
     // A batch can only be settled as a whole.
-    const batch = delivery === undefined && holderOf(this.#dispatcher.open, group, place);
-    if (batch && !group.ephemeral) throw withAnother();
+    const batch = delivery === undefined && findOpenDelivery(this.#dispatcher.open, group, place);
+    if (batch && !group.ephemeral) throw redeliveredError();
     if (!outcome.ok) return this.#refuseLate(delivery, attempt, outcome);
     if (delivery !== undefined) {
       const offset = await this.#settler.settle(delivery, outcome);
@@ -209,7 +214,7 @@ export class DeliveryResponses {
       return true;
     });
     // A private subscription may respond late, after the dispatcher has settled its events for it.
-    if (!isDead && !group.ephemeral) throw notFound({ isSettled: true });
+    if (!isDead && !group.ephemeral) throw unknownDeliveryError({ isSettled: true });
     return group.partitions.get(partition)?.committedOffset ?? 0;
   }
 
@@ -222,26 +227,26 @@ export class DeliveryResponses {
     const { catalog, groups, shard } = this.#parts;
     const { open } = this.#dispatcher;
     const place = open.placeOf(id);
-    const group = place && groupOf({ catalog, groups }, place);
+    const group = place && groupOfDelivery({ catalog, groups }, place);
     if (place === undefined || group === undefined) return undefined;
-    const parts: RecallParts = {
+    const parts: DeliveryLookupParts = {
       catalog,
       groups,
       open,
       views: { tip: shard.tip, durable: shard.durable },
       unclaimed: this.#dispatcher.unclaimed.bind(this.#dispatcher),
     };
-    return { group, place, delivery: recall(parts, group, place) };
+    return { group, place, delivery: recoverDelivery(parts, group, place) };
   }
 
   /** Applies a late rejection, unless that attempt has already failed by timing out. */
   async #refuseLate(
     delivery: Delivery | undefined,
     attempt: number,
-    outcome: Outcome,
+    outcome: DeliveryOutcome,
   ): Promise<number> {
     if (delivery !== undefined && isAttempt(delivery, attempt)) {
-      if (delivery.member !== undefined) throw withAnother();
+      if (delivery.member !== undefined) throw redeliveredError();
       return this.#settler.settle(delivery, outcome);
     }
     // Unless the event is leased, the lookup took it out of the queue, so put it back.
@@ -249,7 +254,7 @@ export class DeliveryResponses {
       if (delivery.startedAt === undefined) this.#dispatcher.giveBack(delivery);
     }
     await this.#parts.shard.tipDurable();
-    throw notFound({ isSettled: true });
+    throw unknownDeliveryError({ isSettled: true });
   }
 }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { quiet } from "../../../../test/support/engine-fixture.ts";
 import { Lives, marksFile, never, untilTold } from "../../../../test/support/lives.ts";
 import type { Handler } from "../../../../test/support/lives.ts";
-import { diedError } from "./died-in-work.ts";
+import { processEndedMessage } from "./died-in-work.ts";
 
 const backoffMs = 1000;
 
@@ -34,7 +34,7 @@ for (const concurrency of [1, 4]) {
     const letters = await lives.deadLetters();
     assert.deepEqual(
       letters.map(({ id, attempts, lastError }) => [id, attempts, lastError]),
-      [["poison", 3, diedError]],
+      [["poison", 3, processEndedMessage]],
     );
   });
 }

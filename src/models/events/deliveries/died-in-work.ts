@@ -13,25 +13,29 @@ import type { Dispatcher } from "./dispatcher.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { Groups } from "../groups/groups.ts";
-import type { LeftInWork } from "./in-work.ts";
-import { groupOf, takeWaiting } from "./recall.ts";
-import { decodeFailed } from "../groups/retry.ts";
-import type { Settler } from "./settler.ts";
+import type { LeftoverMarks } from "./in-work.ts";
+import { groupOfDelivery, takeQueuedEvent } from "./recall.ts";
+import { decodeFailedEvent } from "../groups/retry.ts";
+import type { DeliverySettler } from "./settler.ts";
 import type { WorkMark } from "../groups/work-mark.ts";
 
 /** The error stored for an attempt that was interrupted by the end of the process. */
-export const diedError =
+export const processEndedMessage =
   "Process ended while a handler had the event: it exited, crashed or was killed";
 
-export interface DiedInWorkParts {
+export interface CrashRecoveryParts {
   readonly catalog: Catalog;
   readonly groups: Groups;
   readonly dispatcher: Dispatcher;
-  readonly settler: Settler;
+  readonly settler: DeliverySettler;
 }
 
 /** Settles the events that the previous process marked. Call this before any event is delivered. */
-export function settleDiedInWork(parts: DiedInWorkParts, left: LeftInWork, view: ReadView): void {
+export function settleAfterCrash(
+  parts: CrashRecoveryParts,
+  left: LeftoverMarks,
+  view: ReadView,
+): void {
   const { settler } = parts;
   const stored: Promise<unknown>[] = [];
   for (const mark of left.acknowledged) {
@@ -44,28 +48,32 @@ export function settleDiedInWork(parts: DiedInWorkParts, left: LeftInWork, view:
     // It is unknown which event crashed the process. Stagger the retries, so that the innocent
     // events do not fail together with it each time.
     const backoffFactor = 1 + index / deliveries.length;
-    stored.push(settler.settle(delivery, { ok: false, error: diedError, backoffFactor }));
+    stored.push(settler.settle(delivery, { ok: false, error: processEndedMessage, backoffFactor }));
   }
   settler.flush();
   void Promise.allSettled(stored).then(left.forget);
 }
 
 /** Takes the marked event out of the queue. Returns undefined if the mark is stale. */
-function takeMarked(parts: DiedInWorkParts, mark: WorkMark, view: ReadView): Delivery | undefined {
-  const group = groupOf(parts, mark);
+function takeMarked(
+  parts: CrashRecoveryParts,
+  mark: WorkMark,
+  view: ReadView,
+): Delivery | undefined {
+  const group = groupOfDelivery(parts, mark);
   const at = group?.partitions.get(mark.partition);
-  if (group === undefined || at === undefined || !isStill(view, at, mark)) return undefined;
-  const taken = takeWaiting({ tip: view, durable: view }, at, mark);
+  if (group === undefined || at === undefined || !isMarkCurrent(view, at, mark)) return undefined;
+  const taken = takeQueuedEvent({ tip: view, durable: view }, at, mark);
   return taken && parts.dispatcher.unclaimed(group, taken);
 }
 
 /** Returns whether the mark refers to the attempt that the event would make next. */
-function isStill(view: ReadView, at: GroupPartition, mark: WorkMark): boolean {
+function isMarkCurrent(view: ReadView, at: GroupPartition, mark: WorkMark): boolean {
   for (const owner of [at.retries, at.parked]) {
     const key = owner.find(mark.offset);
     const row = key === undefined ? undefined : view.get(key);
     if (row === undefined) continue;
-    return mark.sequence === NO_SEQUENCE && decodeFailed(row).failures + 1 === mark.attempt;
+    return mark.sequence === NO_SEQUENCE && decodeFailedEvent(row).failures + 1 === mark.attempt;
   }
   return mark.sequence !== NO_SEQUENCE;
 }

@@ -23,11 +23,11 @@ import type {
   TakenSpan,
 } from "../groups/group.ts";
 import { KeyOrder } from "../groups/key-order.ts";
-import { Limiter } from "../groups/limiter.ts";
+import { GroupLimiter } from "../groups/limiter.ts";
 import type { OpenDeliveries } from "./open-deliveries.ts";
-import { wronglyStarted } from "./overtaking.ts";
-import { isPaused, Pump } from "./pump.ts";
-import { readSent } from "./recall.ts";
+import { wronglyStartedDeliveries } from "./overtaking.ts";
+import { isPaused, DeliveryPump } from "./pump.ts";
+import { readSentEvent } from "./recall.ts";
 import { refundStart } from "./start-records.ts";
 
 /** Receives the dispatcher's notifications about deliveries. */
@@ -60,7 +60,7 @@ export class Dispatcher {
   readonly #timeouts: Alarm;
   readonly #listener: DispatchListener;
   readonly #hooks: DeliveryHooks;
-  readonly #pump: Pump;
+  readonly #pump: DeliveryPump;
   #inFlightEvents = 0;
 
   constructor(options: {
@@ -77,10 +77,10 @@ export class Dispatcher {
     this.#listener = options.listener;
     this.open = options.open;
     this.cancelledWork = new CancelledWork(options);
-    this.#pump = new Pump(options, this);
+    this.#pump = new DeliveryPump(options, this);
     this.#hooks = {
       nameOf: (delivery) => this.open.nameOf(delivery),
-      read: (delivery, event) => readSent(this.#shard.tip, delivery, event),
+      read: (delivery, event) => readSentEvent(this.#shard.tip, delivery, event),
       timedOut: (delivery) => this.#timedOut(delivery),
     };
   }
@@ -97,7 +97,7 @@ export class Dispatcher {
     const { member } = delivery;
     if (member !== undefined) {
       member.inWork++;
-      if (member.handlers === undefined) this.#heard(member);
+      if (member.handlers === undefined) this.#markResponsive(member);
     }
     this.extend(delivery, delivery.ackTimeoutMs);
     this.#listener.started(delivery);
@@ -144,7 +144,7 @@ export class Dispatcher {
    * every stuck member of the group gets another chance.
    */
   heardLate(group: Group): void {
-    for (const member of group.members.values()) if (member.isStuck) this.#heard(member);
+    for (const member of group.members.values()) if (member.isStuck) this.#markResponsive(member);
   }
 
   /**
@@ -153,7 +153,7 @@ export class Dispatcher {
   heardOf(delivery: Delivery): void {
     const { member } = delivery;
     if (member === undefined) return;
-    this.#heard(member);
+    this.#markResponsive(member);
     member.hasAnswered = true;
     // Handlers take deliveries in order, so earlier ones have been taken, too.
     if (member.handlers === undefined || delivery.startedAt !== undefined) return;
@@ -165,7 +165,7 @@ export class Dispatcher {
     }
     if (overtaken.length > 0) member.refill([...overtaken, ...member.buffered]);
     if (!member.takesByPriority || member.lowestPriority >= delivery.priority) return;
-    const wrong = wronglyStarted(member, delivery);
+    const wrong = wronglyStartedDeliveries(member, delivery);
     if (wrong.length > 0) this.#stop(member, wrong);
   }
 
@@ -336,7 +336,7 @@ export class Dispatcher {
   rebuilt(view: ReadView): void {
     for (const delivery of Array.from(this.open)) {
       if (this.#takeAgain(delivery, view)) {
-        if (delivery.isStored) this.#isWithConsumerAgain(delivery);
+        if (delivery.isStored) this.#returnToConsumer(delivery);
         continue;
       }
       this.revoke(delivery, "Database could not store what was written");
@@ -358,7 +358,7 @@ export class Dispatcher {
   }
 
   /** Returns a delivery to its consumer after the transaction that settled it was rolled back. */
-  #isWithConsumerAgain(delivery: Delivery): void {
+  #returnToConsumer(delivery: Delivery): void {
     delivery.stays();
     // Restart the timeout, because the consumer may never settle the delivery again.
     this.extend(delivery, delivery.ackTimeoutMs);
@@ -404,9 +404,9 @@ export class Dispatcher {
     return new KeyOrder({ topicId: topic.id, groupId, shard: this.#shard, limiter, onWork });
   }
 
-  #newLimiter(group: Group): Limiter {
+  #newLimiter(group: Group): GroupLimiter {
     const { partitions } = group;
-    return new Limiter(group.limits, {
+    return new GroupLimiter(group.limits, {
       time: () => ({ now: this.#clock.monotonic(), wall: this.#clock.now() }),
       wakeAt: (sleeper, at) => this.#timeouts.set(sleeper, Math.ceil(at)),
       isParked: (key) => Array.from(partitions.values()).some((at) => at.parked.hasKey(key)),
@@ -457,17 +457,17 @@ export class Dispatcher {
     // An in-process consumer needs the event's bytes later, when a handler takes it, so keep them.
     if (member.handlers !== undefined) delivery.sent();
     if (member.isWatching) this.#listener.done(delivery);
-    else if (member.credits <= 0) this.#letWatch(member);
+    else if (member.credits <= 0) this.#makeWatchOnly(member);
   }
 
   /** Makes a private subscriber watch-only if it has never responded to a delivery. */
-  #letWatch(member: Member): void {
+  #makeWatchOnly(member: Member): void {
     if (!member.group.ephemeral || member.hasAnswered) return;
     member.isWatching = true;
     for (const delivery of member.deliveries) this.#listener.done(delivery);
   }
 
-  #heard(member: Member): void {
+  #markResponsive(member: Member): void {
     member.heardAt = this.#clock.monotonic();
     if (!member.isStuck) return;
     member.isStuck = false;
@@ -500,13 +500,13 @@ export class Dispatcher {
       this.#listener.stopped(delivery);
       return this.giveBack(delivery);
     }
-    if (member !== undefined) this.#letWatch(member);
+    if (member !== undefined) this.#makeWatchOnly(member);
     if (member?.isWatching === true) return;
     if (member !== undefined && member.heardAt <= (delivery.startedAt ?? 0)) {
       member.isStuck = true;
       member.pace.failed();
       this.relieve(member);
-      this.#doubt(member);
+      this.#suspectHang(member);
     }
     this.#listener.timedOut(delivery);
     member?.subscriber.revoked?.(delivery, "It was not acknowledged in time");
@@ -516,7 +516,7 @@ export class Dispatcher {
    * Suspects for a while that the member's handler hangs, so that its buffered events do not time
    * out too. The period doubles each time that the member stays silent.
    */
-  #doubt(member: Member): void {
+  #suspectHang(member: Member): void {
     const { doubt, group } = member;
     if (doubt.isOpen) return;
     const ms = doubt.begin(group.topic.settings.ackTimeoutMs, () => this.#startNext(member));

@@ -35,8 +35,13 @@ import type { FileWriter } from "../../../ports/disk.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { NO_SEQUENCE } from "../groups/delivery-id.ts";
 import type { Delivery } from "../groups/group.ts";
-import { MARK_BYTES, decodeMark, encodeMark, workFate } from "../groups/work-mark.ts";
-import type { PlacedMark, WorkMark } from "../groups/work-mark.ts";
+import {
+  WORK_MARK_BYTES,
+  decodeWorkMark,
+  encodeWorkMark,
+  workMarkState,
+} from "../groups/work-mark.ts";
+import type { ActiveWorkMark, WorkMark } from "../groups/work-mark.ts";
 
 const HEAD_BYTES = 64;
 /** The file header: the kind of file and its version, padded with zeros. */
@@ -47,11 +52,11 @@ head.write("cronosdb events in work, version 1\n");
  */
 const MARKS_MAX = 65_536;
 /** Up to this many events per tick, each acknowledgement is written immediately. */
-const FEW = 16;
-const noMark = Buffer.alloc(MARK_BYTES);
+const IMMEDIATE_ACKS_MAX = 16;
+const noMark = Buffer.alloc(WORK_MARK_BYTES);
 
 /** The marks that the previous process left in the file. */
-export interface LeftInWork {
+export interface LeftoverMarks {
   readonly failed: readonly WorkMark[];
   readonly acknowledged: readonly WorkMark[];
   /**
@@ -60,21 +65,21 @@ export interface LeftInWork {
   readonly forget: () => void;
 }
 
-export class InWork {
+export class WorkMarkFile {
   readonly #shard: Pick<Shard, "tipDurable" | "lastIndex" | "written">;
   readonly #clock: Pick<Clock, "afterPromises">;
   /** The file of marks, or undefined if the database is in memory or closed. */
   #file: FileWriter | undefined;
   /** The number of mark slots in the file. `#free` lists the slots that can be reused. */
-  #places = 0;
+  #slotCount = 0;
   readonly #free: number[] = [];
   #serial = 0;
   /** The number of events that handlers started in this tick of the event loop. */
   #startedNow = 0;
   /** The mark whose acknowledgement is not written to the file yet. */
-  #untold: PlacedMark | undefined;
+  #unwrittenAck: ActiveWorkMark | undefined;
   /** The marks of settled events, which can be freed when `#durable` resolves. */
-  #settled: PlacedMark[] = [];
+  #settled: ActiveWorkMark[] = [];
   #durable: Promise<void> | undefined;
 
   constructor(options: {
@@ -88,7 +93,7 @@ export class InWork {
   }
 
   /** Reads the marks of the previous process. Call this before anything is written to the shard. */
-  load(): LeftInWork {
+  load(): LeftoverMarks {
     const marks = this.#read();
     /**
      * A mark may record the previous event's acknowledgement. Map that event's serial number to the
@@ -98,15 +103,15 @@ export class InWork {
     const left: { failed: WorkMark[]; acknowledged: WorkMark[] } = { failed: [], acknowledged: [] };
     const used: number[] = [];
     for (const mark of marks) {
-      const place = this.#places++;
+      const place = this.#slotCount++;
       if (mark === undefined) {
         this.#free.push(place);
         continue;
       }
       used.push(place);
       this.#serial = Math.max(this.#serial, mark.serial);
-      if (mark.fate === workFate.postponed) continue;
-      const needs = mark.fate === workFate.acknowledged ? mark.needs : told.get(mark.serial);
+      if (mark.fate === workMarkState.postponed) continue;
+      const needs = mark.fate === workMarkState.acknowledged ? mark.needs : told.get(mark.serial);
       if (needs === undefined) left.failed.push(mark);
       else if (needs <= this.#shard.lastIndex) left.acknowledged.push(mark);
     }
@@ -120,14 +125,14 @@ export class InWork {
   started(delivery: Delivery, before?: Delivery): void {
     // An ephemeral group needs no marks, because it ends with the process.
     if (this.#file === undefined || delivery.group.ephemeral) return;
-    const done = before?.mark ?? this.#untold;
+    const done = before?.mark ?? this.#unwrittenAck;
     const mark = this.#markOf(delivery, done);
     if (mark === undefined) return;
     if (done !== undefined) done.isTold = true;
-    if (done === this.#untold) this.#untold = undefined;
+    if (done === this.#unwrittenAck) this.#unwrittenAck = undefined;
     delivery.mark = mark;
     this.#write(mark);
-    if (this.#startedNow++ === 0) this.#clock.afterPromises(() => this.#turnEnds());
+    if (this.#startedNow++ === 0) this.#clock.afterPromises(() => this.#endTick());
   }
 
   /** Marks the delivery as acknowledged or postponed. */
@@ -135,11 +140,11 @@ export class InWork {
     const { mark } = delivery;
     if (mark === undefined) return;
     mark.needs = this.#needs(mark);
-    mark.fate = workFate[fate];
+    mark.fate = workMarkState[fate];
     if (mark.isTold) return;
-    const isFew = this.#startedNow <= FEW || this.#untold !== undefined;
-    if (isFew || mark.fate === workFate.postponed) this.#write(mark);
-    else this.#untold = mark;
+    const isFew = this.#startedNow <= IMMEDIATE_ACKS_MAX || this.#unwrittenAck !== undefined;
+    if (isFew || mark.fate === workMarkState.postponed) this.#write(mark);
+    else this.#unwrittenAck = mark;
   }
 
   /** Frees the mark of a closed delivery as soon as the delivery's outcome is durable. */
@@ -154,25 +159,25 @@ export class InWork {
 
   /** Erases all marks, because a clean shutdown must not fail the events in progress. */
   close(): void {
-    this.#writeBytes(Buffer.alloc(this.#places * MARK_BYTES), 0);
+    this.#writeBytes(Buffer.alloc(this.#slotCount * WORK_MARK_BYTES), 0);
     this.#file = undefined;
   }
 
-  #turnEnds(): void {
+  #endTick(): void {
     this.#startedNow = 0;
-    if (this.#untold !== undefined) this.#write(this.#untold);
-    this.#untold = undefined;
+    if (this.#unwrittenAck !== undefined) this.#write(this.#unwrittenAck);
+    this.#unwrittenAck = undefined;
   }
 
   /** Starts a new list of settled marks, whose slots are freed when `durable` settles. */
   #await(durable: Promise<void>): void {
-    const settled: PlacedMark[] = [];
+    const settled: ActiveWorkMark[] = [];
     const free = (isLost: boolean): void => {
       if (this.#durable === durable) this.#durable = undefined;
       for (const { place, fate } of settled) {
         // The mark of an acknowledged event need not be erased, because marks of settled events are
         // ignored.
-        if (fate === workFate.acknowledged && !isLost) this.#free.push(place);
+        if (fate === workMarkState.acknowledged && !isLost) this.#free.push(place);
         else this.#remove(place);
       }
     };
@@ -184,13 +189,13 @@ export class InWork {
     );
   }
 
-  #markOf(delivery: Delivery, before: PlacedMark | undefined): PlacedMark | undefined {
+  #markOf(delivery: Delivery, before: ActiveWorkMark | undefined): ActiveWorkMark | undefined {
     const { spans, retries, events, group, attempt } = delivery;
     const [event] = events;
     const at = spans[0]?.at ?? retries[0]?.at;
-    const place = this.#free.pop() ?? this.#places;
+    const place = this.#free.pop() ?? this.#slotCount;
     if (event === undefined || at === undefined || place >= MARKS_MAX) return undefined;
-    if (place === this.#places) this.#places++;
+    if (place === this.#slotCount) this.#slotCount++;
     return {
       topicId: at.topicId,
       groupId: at.groupId,
@@ -200,7 +205,7 @@ export class InWork {
       offset: event.offset,
       attempt,
       serial: ++this.#serial,
-      fate: workFate.inWork,
+      fate: workMarkState.inWork,
       needs: 0,
       before: before?.serial ?? 0,
       beforeNeeds: before === undefined ? 0 : this.#needs(before),
@@ -213,8 +218,8 @@ export class InWork {
   /**
    * Returns the index of the log record that the acknowledgement depends on, or 0 if there is none.
    */
-  #needs({ fate, needs, written }: PlacedMark): number {
-    if (fate !== workFate.inWork) return needs;
+  #needs({ fate, needs, written }: ActiveWorkMark): number {
+    if (fate !== workMarkState.inWork) return needs;
     return written === this.#shard.written ? 0 : this.#shard.lastIndex;
   }
 
@@ -223,13 +228,13 @@ export class InWork {
     this.#writeBytes(noMark, place);
   }
 
-  #write(mark: PlacedMark): void {
-    this.#writeBytes(encodeMark(mark), mark.place);
+  #write(mark: ActiveWorkMark): void {
+    this.#writeBytes(encodeWorkMark(mark), mark.place);
   }
 
   #writeBytes(bytes: Buffer, place: number): void {
     try {
-      this.#file?.write(bytes, HEAD_BYTES + place * MARK_BYTES);
+      this.#file?.write(bytes, HEAD_BYTES + place * WORK_MARK_BYTES);
     } catch {
       // The disk is full or broken. Without a mark, a crash only repeats the same attempt.
     }
@@ -242,16 +247,16 @@ export class InWork {
   #read(): readonly (WorkMark | undefined)[] {
     const file = this.#file;
     if (file === undefined) return [];
-    const bytes = Buffer.alloc(HEAD_BYTES + MARKS_MAX * MARK_BYTES);
+    const bytes = Buffer.alloc(HEAD_BYTES + MARKS_MAX * WORK_MARK_BYTES);
     try {
       const length = file.read(bytes, 0);
       if (!bytes.subarray(0, HEAD_BYTES).equals(head)) {
         file.write(Buffer.concat([head, Buffer.alloc(length)]), 0);
         return [];
       }
-      const places = Math.ceil((length - HEAD_BYTES) / MARK_BYTES);
+      const places = Math.ceil((length - HEAD_BYTES) / WORK_MARK_BYTES);
       return Array.from({ length: places }, (_, place) => {
-        return decodeMark(bytes.subarray(HEAD_BYTES + place * MARK_BYTES));
+        return decodeWorkMark(bytes.subarray(HEAD_BYTES + place * WORK_MARK_BYTES));
       });
     } catch {
       // Stop using the file, so that new marks are not mixed with old marks that could not be read.

@@ -24,7 +24,7 @@ export type Lease =
   | { readonly kind: "in work" | "sent"; readonly sequence: number }
   | ({ readonly kind: "cancelled" } & CancelledLease);
 
-export function isSingle({ events, spans, retries }: Delivery): boolean {
+export function isSingleEventDelivery({ events, spans, retries }: Delivery): boolean {
   return events.length === 1 && spans.length + retries.length === 1;
 }
 

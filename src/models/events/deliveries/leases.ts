@@ -5,7 +5,7 @@
  * A lease is a row. It is written only for a consumer that can reconnect, and only after a handler
  * has had the event for LEASE_AFTER_MS; most handlers finish sooner and cause no write. The
  * operation that settles the event deletes the row. After a restart, a leased event is reserved
- * until its consumer reconnects and claims it, or until RETURN_MS have passed.
+ * until its consumer reconnects and claims it, or until RECONNECT_TIMEOUT_MS have passed.
  *
  * In a group with a concurrency limit, the lease is written before the event is sent (see
  * start-records.ts). lease-row.ts describes the format.
@@ -16,20 +16,20 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { Delivery, Group } from "../groups/group.ts";
-import { isSingle, putLease, readLease } from "./lease-row.ts";
-import { takeWaiting } from "./recall.ts";
+import { isSingleEventDelivery, putLease, readLease } from "./lease-row.ts";
+import { takeQueuedEvent } from "./recall.ts";
 import { leasesPrefix, prefixEnd, readLeaseKey } from "../topics/rows.ts";
 
 const LEASE_AFTER_MS = 100;
 /** The time that a disconnected consumer has to reconnect before its events fail. */
-export const RETURN_MS = 10_000;
+export const RECONNECT_TIMEOUT_MS = 10_000;
 
 export class Leases {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #dispatcher: Dispatcher;
   /** The started deliveries that have no lease yet, oldest first. */
-  #young: Delivery[] = [];
+  #unleased: Delivery[] = [];
   #timer: Timer | undefined;
 
   constructor(options: {
@@ -44,8 +44,8 @@ export class Leases {
 
   /** Schedules a lease for a delivery that a handler has started. */
   started(delivery: Delivery): void {
-    if (delivery.member?.isReturning !== true || !isSingle(delivery)) return;
-    this.#young.push(delivery);
+    if (delivery.member?.isReturning !== true || !isSingleEventDelivery(delivery)) return;
+    this.#unleased.push(delivery);
     this.#timer ??= this.#clock.after(LEASE_AFTER_MS, () => this.#store());
   }
 
@@ -67,7 +67,7 @@ export class Leases {
   /** Writes all outstanding leases immediately, because the database is closing. */
   storeAll(): void {
     this.#timer?.cancel();
-    this.#write(this.#young.splice(0));
+    this.#write(this.#unleased.splice(0));
   }
 
   /** Loads the group's leases, and takes the leased events out of the queue. */
@@ -84,19 +84,19 @@ export class Leases {
         delivery.leaseKey = key;
         // A reconnecting consumer does not claim a cancelled delivery, but it keeps extending the
         // lease.
-        this.#dispatcher.cancelledWork.keep(delivery, RETURN_MS + delivery.ackTimeoutMs);
+        this.#dispatcher.cancelledWork.keep(delivery, RECONNECT_TIMEOUT_MS + delivery.ackTimeoutMs);
         continue;
       }
       const { sequence } = lease;
       const at = group.partitions.get(partition);
-      const taken = at && takeWaiting({ tip: view, durable: view }, at, { sequence, offset });
+      const taken = at && takeQueuedEvent({ tip: view, durable: view }, at, { sequence, offset });
       if (taken === undefined) stale.push(key);
       else {
         const delivery = this.#dispatcher.unclaimed(group, taken);
         delivery.leaseKey = key;
         delivery.isUnconfirmed = lease.kind === "sent";
         this.#dispatcher.lease(delivery);
-        this.#dispatcher.extend(delivery, RETURN_MS);
+        this.#dispatcher.extend(delivery, RECONNECT_TIMEOUT_MS);
       }
     }
     if (stale.length > 0) this.#shard.run((tx) => stale.forEach((key) => tx.delete(key)));
@@ -105,9 +105,9 @@ export class Leases {
   #store(): void {
     this.#timer = undefined;
     const old = this.#clock.monotonic() - LEASE_AFTER_MS;
-    const end = this.#young.findIndex(({ startedAt = 0 }) => startedAt > old);
-    this.#write(this.#young.splice(0, end < 0 ? this.#young.length : end));
-    if (this.#young.length === 0) return;
+    const end = this.#unleased.findIndex(({ startedAt = 0 }) => startedAt > old);
+    this.#write(this.#unleased.splice(0, end < 0 ? this.#unleased.length : end));
+    if (this.#unleased.length === 0) return;
     this.#timer = this.#clock.after(LEASE_AFTER_MS, () => this.#store());
   }
 

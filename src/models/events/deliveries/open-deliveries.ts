@@ -5,12 +5,12 @@
 import type { Random } from "../../../ports/random.ts";
 import {
   decodeDeliveryId,
-  DRAWN_BYTES,
+  BATCH_ID_RANDOM_BYTES,
   encodeBatchId,
   encodeDeliveryId,
   NO_SEQUENCE,
 } from "../groups/delivery-id.ts";
-import type { DeliveryPlace } from "../groups/delivery-id.ts";
+import type { DeliveryIdFields } from "../groups/delivery-id.ts";
 import type { Delivery } from "../groups/group.ts";
 import type { Partition } from "../topics/partition.ts";
 
@@ -45,7 +45,7 @@ export class OpenDeliveries {
   }
 
   /** Verifies and decodes a delivery id, whether or not its delivery is still open. */
-  placeOf(id: string): DeliveryPlace | undefined {
+  placeOf(id: string): DeliveryIdFields | undefined {
     return decodeDeliveryId(this.key, id);
   }
 
@@ -85,7 +85,7 @@ export class OpenDeliveries {
     const sequences = spans.reduce((count, { span }) => count + span.count, retries.length);
     if (event === undefined || at === undefined || sequences > 1) {
       const origin = { topicId: group.topic.id, partition: at?.partition.number ?? 0 };
-      return encodeBatchId(this.key, origin, this.#random.bytes(DRAWN_BYTES));
+      return encodeBatchId(this.key, origin, this.#random.bytes(BATCH_ID_RANDOM_BYTES));
     }
     this.#serial = (this.#serial + 1) & 0xffff;
     return encodeDeliveryId(this.key, {

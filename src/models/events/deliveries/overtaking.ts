@@ -15,7 +15,7 @@ import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery, Group, Member } from "../groups/group.ts";
 
 /** How many urgent events a member may receive beyond its window, and from which partitions. */
-export interface UrgentRoom {
+export interface UrgentCapacity {
   readonly member: Member;
   readonly partitions: readonly GroupPartition[];
   events: number;
@@ -33,7 +33,7 @@ export function allowsOvertaking(group: Group): boolean {
  * Returns the prefetched deliveries of an in-process member that are less urgent than a queued
  * event.
  */
-export function overtakenOf(member: Member, now: number): readonly Delivery[] {
+export function overtakenDeliveries(member: Member, now: number): readonly Delivery[] {
   if (member.handlers !== undefined || member.isBrief) return [];
   const priority = urgentPriority(member, now);
   if (priority === undefined) return [];
@@ -45,15 +45,17 @@ export function overtakenOf(member: Member, now: number): readonly Delivery[] {
  * Returns the extra capacity of each member whose buffered events are less urgent than a queued
  * event. The most recently active member comes first.
  */
-export function urgentRooms(group: Group, now: number): UrgentRoom[] {
-  const rooms = Array.from(group.members.values()).flatMap((member) => roomOf(member, now) ?? []);
+export function urgentCapacities(group: Group, now: number): UrgentCapacity[] {
+  const rooms = Array.from(group.members.values()).flatMap(
+    (member) => urgentCapacityOf(member, now) ?? [],
+  );
   return rooms.sort((a, b) => Math.sign(b.member.doneStartedAt - a.member.doneStartedAt) || 0);
 }
 
 /**
  * Returns the deliveries that were assumed to be started, although the free handler took `urgent`.
  */
-export function wronglyStarted(member: Member, urgent: Delivery): readonly Delivery[] {
+export function wronglyStartedDeliveries(member: Member, urgent: Delivery): readonly Delivery[] {
   const inWork = Array.from(member.deliveries).filter(({ startedAt, isSettling }) => {
     return startedAt !== undefined && !isSettling;
   });
@@ -63,7 +65,7 @@ export function wronglyStarted(member: Member, urgent: Delivery): readonly Deliv
   return assumed.slice(-surplus);
 }
 
-function roomOf(member: Member, now: number): UrgentRoom | undefined {
+function urgentCapacityOf(member: Member, now: number): UrgentCapacity | undefined {
   // Never exceed credits that a consumer requested explicitly, because it relies on that limit.
   if (!member.takesByPriority || !member.isPaced) return undefined;
   if (member.isStuck || member.isBlocked || member.buffered.size === 0) return undefined;

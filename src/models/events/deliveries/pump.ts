@@ -7,18 +7,18 @@
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { Draft } from "../groups/draft.ts";
-import type { Selection } from "../groups/draft.ts";
+import { DeliveryDraft } from "../groups/draft.ts";
+import type { DeliverySelection } from "../groups/draft.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery, DeliveryContent, Group, Member } from "../groups/group.ts";
-import { OrderedDraft } from "../groups/ordered-draft.ts";
-import type { OrderedSources } from "../groups/ordered-draft.ts";
-import { park } from "../groups/park.ts";
+import { OrderedDeliveryDraft } from "../groups/ordered-draft.ts";
+import type { OrderedDraftSources } from "../groups/ordered-draft.ts";
+import { parkEvents } from "../groups/park.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import { Balancer } from "./balancer.ts";
-import { allowsOvertaking, overtakenOf, urgentRooms } from "./overtaking.ts";
-import { holdBack, storeStarts } from "./start-records.ts";
-import type { HeldDeliveries } from "./start-records.ts";
+import { allowsOvertaking, overtakenDeliveries, urgentCapacities } from "./overtaking.ts";
+import { holdUntilStartStored, storeDeliveryStarts } from "./start-records.ts";
+import type { DeliverySender } from "./start-records.ts";
 
 /**
  * The delay before the pump retries a group after a failed write, or while the shard is not
@@ -31,28 +31,28 @@ const DELIVERIES_PER_RUN = 64;
 const FIRING_WAIT_MS = 10;
 
 /** The methods of `Dispatcher` that the pump uses. */
-export interface Deliveries extends HeldDeliveries {
+export interface PumpDispatcher extends DeliverySender {
   assign(member: Member, content: DeliveryContent): Delivery;
   takeBack(member: Member, deliveries: readonly Delivery[], reason: string): void;
   requestPump(group: Group): void;
 }
 
-export interface PumpParts {
+export interface DeliveryPumpParts {
   readonly shard: Shard;
   readonly clock: Clock;
   /** The wall-clock alarm that wakes a group when a retry is due. */
   readonly alarm: Alarm;
 }
 
-export class Pump {
+export class DeliveryPump {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #alarm: Alarm;
-  readonly #deliveries: Deliveries;
+  readonly #deliveries: PumpDispatcher;
   readonly #balancer: Balancer;
   #closed = false;
 
-  constructor({ shard, clock, alarm }: PumpParts, deliveries: Deliveries) {
+  constructor({ shard, clock, alarm }: DeliveryPumpParts, deliveries: PumpDispatcher) {
     this.#shard = shard;
     this.#clock = clock;
     this.#alarm = alarm;
@@ -78,7 +78,7 @@ export class Pump {
 
   #run(group: Group): void {
     if (isPaused(group) || group.heldBack.length > 0 || group.isWriteFailing) return;
-    if (!this.#shard.isCurrent) return this.#later(group);
+    if (!this.#shard.isCurrent) return this.#retryLater(group);
     const now = this.#clock.now();
     const mayOvertake = allowsOvertaking(group);
     if (mayOvertake) this.#recallOvertaken(group, now);
@@ -89,10 +89,10 @@ export class Pump {
   }
 
   async #storeStarts(group: Group): Promise<void> {
-    if (await storeStarts(this.#shard, group, this.#deliveries)) return this.request(group);
+    if (await storeDeliveryStarts(this.#shard, group, this.#deliveries)) return this.request(group);
     // Suspend the pump until the retry, or the requeued deliveries would trigger it immediately.
     group.isWriteFailing = true;
-    return this.#later(group);
+    return this.#retryLater(group);
   }
 
   #serveAvailable(group: Group, now: number): void {
@@ -130,7 +130,7 @@ export class Pump {
 
   #recallOvertaken(group: Group, now: number): void {
     for (const member of group.members.values()) {
-      const overtaken = overtakenOf(member, now);
+      const overtaken = overtakenDeliveries(member, now);
       if (overtaken.length === 0) continue;
       this.#deliveries.takeBack(member, overtaken, "A more urgent event is due");
     }
@@ -138,7 +138,7 @@ export class Pump {
 
   /** Sends urgent events beyond the members' windows, round-robin. */
   #serveUrgent(group: Group, now: number): void {
-    const rooms = urgentRooms(group, now);
+    const rooms = urgentCapacities(group, now);
     if (rooms.length === 0) return;
     let made = 0;
     for (let next = rooms.shift(); next !== undefined; next = rooms.shift()) {
@@ -154,9 +154,9 @@ export class Pump {
     this.request(group);
   }
 
-  #handOut(member: Member, draft: Selection): void {
+  #handOut(member: Member, draft: DeliverySelection): void {
     const delivery = this.#deliveries.assign(member, draft);
-    if (!holdBack(delivery, member)) this.#deliveries.send(delivery, member);
+    if (!holdUntilStartStored(delivery, member)) this.#deliveries.send(delivery, member);
   }
 
   /**
@@ -167,13 +167,17 @@ export class Pump {
     member: Member,
     partitions: readonly GroupPartition[],
     at: { readonly now: number; readonly room: number },
-  ): Selection {
+  ): DeliverySelection {
     const { now, room } = at;
     const { group } = member;
     const { order } = group;
     if (order !== undefined) return this.#composeOrdered(group, { order, own: partitions, now });
     distributeReadyKeys(group);
-    const draft = new Draft(this.#shard, Math.min(member.pace.batch, room), member.group.limiter);
+    const draft = new DeliveryDraft(
+      this.#shard,
+      Math.min(member.pace.batch, room),
+      member.group.limiter,
+    );
     // Among partitions of the same priority, rotate which partition is read first.
     const { turns } = member;
     for (let first = 0, next = 0; first < partitions.length && draft.hasRoom; first = next) {
@@ -189,7 +193,7 @@ export class Pump {
   }
 
   /** Fills the draft from the partitions: retries and parked events first, then by due time. */
-  #fill(draft: Draft, places: readonly GroupPartition[], now: number): void {
+  #fill(draft: DeliveryDraft, places: readonly GroupPartition[], now: number): void {
     for (const place of places) {
       this.#readRetries(place, now);
       draft.addRetry(place);
@@ -200,13 +204,16 @@ export class Pump {
     draft.addSpans(places);
   }
 
-  #composeOrdered(group: Group, sources: Omit<OrderedSources, "shard" | "all">): Selection {
+  #composeOrdered(
+    group: Group,
+    sources: Omit<OrderedDraftSources, "shard" | "all">,
+  ): DeliverySelection {
     const all = Array.from(group.partitions.values());
     for (const place of all) {
       this.#readRetries(place, sources.now);
       place.fill(this.#shard.durable);
     }
-    const draft = new OrderedDraft({ shard: this.#shard, all, ...sources });
+    const draft = new OrderedDeliveryDraft({ shard: this.#shard, all, ...sources });
     draft.fill();
     const { awaited } = draft;
     if (awaited?.isBehind === true) this.request(group);
@@ -224,17 +231,17 @@ export class Pump {
   }
 
   /** Parks the selected events. If the write fails, schedules a later run and returns false. */
-  #park(group: Group, { parked }: Selection): boolean {
+  #park(group: Group, { parked }: DeliverySelection): boolean {
     try {
-      park(this.#shard, group, parked);
+      parkEvents(this.#shard, group, parked);
       return true;
     } catch {
-      this.#later(group);
+      this.#retryLater(group);
       return false;
     }
   }
 
-  #later(group: Group): void {
+  #retryLater(group: Group): void {
     if (this.#closed) return;
     this.#clock.after(WRITE_AGAIN_MS, () => {
       group.isWriteFailing = false;

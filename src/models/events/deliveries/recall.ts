@@ -8,7 +8,7 @@ import { must } from "../../../base/assert.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Catalog } from "../topics/catalog.ts";
 import { NO_SEQUENCE } from "../groups/delivery-id.ts";
-import type { DeliveryPlace } from "../groups/delivery-id.ts";
+import type { DeliveryIdFields } from "../groups/delivery-id.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Delivery, DeliveryContent, Group } from "../groups/group.ts";
 import type { Groups } from "../groups/groups.ts";
@@ -17,7 +17,7 @@ import type { EventSource } from "../messages/stored-event.ts";
 
 const noBytes = new Uint8Array(0);
 
-export interface RecallParts {
+export interface DeliveryLookupParts {
   readonly catalog: Catalog;
   readonly groups: Groups;
   /** The deliveries that consumers currently hold. */
@@ -31,9 +31,9 @@ export interface RecallParts {
  * Returns the group that a delivery id or mark refers to, or undefined if the group has been
  * deleted or moved by a seek.
  */
-export function groupOf(
-  { catalog, groups }: Pick<RecallParts, "catalog" | "groups">,
-  place: Pick<DeliveryPlace, "topicId" | "groupId" | "moves">,
+export function groupOfDelivery(
+  { catalog, groups }: Pick<DeliveryLookupParts, "catalog" | "groups">,
+  place: Pick<DeliveryIdFields, "topicId" | "groupId" | "moves">,
 ): Group | undefined {
   const topic = catalog.byId(place.topicId);
   if (topic === undefined) return undefined;
@@ -49,26 +49,26 @@ export function groupOf(
  * Returns a delivery through which the event can be settled: a new delivery without a member if the
  * event is queued, or else the single-event delivery that currently has it.
  */
-export function recall(
-  parts: RecallParts,
+export function recoverDelivery(
+  parts: DeliveryLookupParts,
   group: Group,
-  place: DeliveryPlace,
+  place: DeliveryIdFields,
 ): Delivery | undefined {
   const at = group.partitions.get(place.partition);
   if (at === undefined) return undefined;
-  const taken = takeWaiting(parts.views, at, place);
+  const taken = takeQueuedEvent(parts.views, at, place);
   if (taken !== undefined) return parts.unclaimed(group, taken);
-  const holder = holderOf(parts.open, group, place);
+  const holder = findOpenDelivery(parts.open, group, place);
   return holder?.events.length === 1 ? holder : undefined;
 }
 
 /**
  * Takes the event out of the partition's queue, retries or parked events, if it is waiting there.
  */
-export function takeWaiting(
-  { tip, durable }: RecallParts["views"],
+export function takeQueuedEvent(
+  { tip, durable }: DeliveryLookupParts["views"],
   at: GroupPartition,
-  { sequence, offset }: Pick<DeliveryPlace, "sequence" | "offset">,
+  { sequence, offset }: Pick<DeliveryIdFields, "sequence" | "offset">,
 ): DeliveryContent | undefined {
   const partition = at.partition.number;
   const block = sequence === NO_SEQUENCE ? undefined : at.block(tip, offset);
@@ -87,7 +87,7 @@ export function takeWaiting(
 }
 
 /** Reads the stored bytes of a delivered event. Returns an empty array if the event was removed. */
-export function readSent(
+export function readSentEvent(
   view: ReadView,
   { group, retries }: Pick<Delivery, "group" | "retries">,
   { partition, offset }: Pick<EventSource, "partition" | "offset">,
@@ -102,10 +102,10 @@ export function readSent(
 }
 
 /** Returns the group's open delivery that contains this event, alone or in a batch. */
-export function holderOf(
+export function findOpenDelivery(
   open: Iterable<Delivery>,
   group: Group,
-  place: Pick<DeliveryPlace, "partition" | "offset">,
+  place: Pick<DeliveryIdFields, "partition" | "offset">,
 ): Delivery | undefined {
   // Compare events, not spans: a span of cancelled events may belong to another partition.
   const isIt = ({ partition, offset }: Pick<EventSource, "partition" | "offset">): boolean => {

@@ -11,7 +11,7 @@ interface Parts {
 /**
  * Reassigns the deliveries in `heldIds` to a reconnected member, and requeues its other deliveries.
  */
-export function comeBack(
+export function reclaimDeliveries(
   member: Member,
   heldIds: readonly string[],
   { dispatcher, recall }: Parts,

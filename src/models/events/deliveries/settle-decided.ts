@@ -7,10 +7,10 @@ import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { acknowledgeDeadLetter } from "../groups/dead-letters.ts";
 import type { DeliveryResponses, DeliveryResponsesParts } from "./delivery-responses.ts";
-import { RETURN_MS } from "./leases.ts";
-import { groupOf, holderOf, recall } from "./recall.ts";
-import type { RecallParts } from "./recall.ts";
-import type { Outcome } from "./settler.ts";
+import { RECONNECT_TIMEOUT_MS } from "./leases.ts";
+import { groupOfDelivery, findOpenDelivery, recoverDelivery } from "./recall.ts";
+import type { DeliveryLookupParts } from "./recall.ts";
+import type { DeliveryOutcome } from "./settler.ts";
 
 interface Model extends Pick<
   DeliveryResponsesParts,
@@ -22,26 +22,26 @@ interface Model extends Pick<
 /**
  * Settles the delivery. Throws UNAVAILABLE if another outcome is being stored; the caller retries.
  */
-export function settleDecided(
+export function settleCommittedDelivery(
   tx: Transaction,
-  { model, views }: { readonly model: Model; readonly views: RecallParts["views"] },
-  { deliveryId, outcome }: { readonly deliveryId: string; readonly outcome: Outcome },
+  { model, views }: { readonly model: Model; readonly views: DeliveryLookupParts["views"] },
+  { deliveryId, outcome }: { readonly deliveryId: string; readonly outcome: DeliveryOutcome },
 ): void {
   const { catalog, groups, dispatcher, responses, results } = model;
   const { open } = dispatcher;
   const place = open.placeOf(deliveryId);
-  const group = place && groupOf(model, place);
+  const group = place && groupOfDelivery(model, place);
   if (place === undefined || group === undefined) return;
   const parts = { catalog, groups, open, views, unclaimed: dispatcher.unclaimed.bind(dispatcher) };
   const own = open.find(deliveryId);
-  const holder = own === undefined ? holderOf(open, group, place) : undefined;
+  const holder = own === undefined ? findOpenDelivery(open, group, place) : undefined;
   if (holder !== undefined && holder.events.length > 1) {
     // A delivery of several events can only be settled as a whole.
     if (holder.isSettling) throw beingSettled();
     dispatcher.giveBack(holder);
     holder.member?.subscriber.revoked?.(holder, "Another consumer settled one of its events");
   }
-  const delivery = own ?? recall(parts, group, place);
+  const delivery = own ?? recoverDelivery(parts, group, place);
   if (delivery === undefined) {
     if (!outcome.ok || !acknowledgeDeadLetter(tx, group, place)) return;
     const at = { partition: group.topic.partition(place.partition), offset: place.offset };
@@ -52,7 +52,7 @@ export function settleDecided(
     // The event was taken out of the queue. Lease it, so that it returns if this operation is
     // undone.
     dispatcher.lease(delivery);
-    dispatcher.extend(delivery, RETURN_MS);
+    dispatcher.extend(delivery, RECONNECT_TIMEOUT_MS);
   }
   responses.settleIn(tx, delivery.deliveryId, outcome);
   if (own !== undefined) return;

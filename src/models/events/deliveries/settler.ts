@@ -10,7 +10,7 @@ import type { Random } from "../../../ports/random.ts";
 import { recordingSpan } from "../../../ports/tracing.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { backoffOf, retryOfEvent } from "../messages/retry-policy.ts";
+import { backoffOf, retryPolicyOfEvent } from "../messages/retry-policy.ts";
 import type { EventResults } from "../results/event-results.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import type { Dispatcher } from "./dispatcher.ts";
@@ -19,11 +19,11 @@ import type { Delivery } from "../groups/group.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { encodePosition } from "../topics/position.ts";
 import { readRetry } from "../groups/retry-queue.ts";
-import { encodeFailed, STACK_BYTES_MAX } from "../groups/retry.ts";
+import { encodeFailedEvent, STACK_BYTES_MAX } from "../groups/retry.ts";
 import { ratesPrefix } from "../topics/rows.ts";
 import type { GroupSpan } from "../groups/span-list.ts";
 import { putDeadLetter } from "../groups/dead-index.ts";
-import { noteFinished } from "../dedup/finish-times.ts";
+import { recordFinishTime } from "../dedup/finish-times.ts";
 import type { EventHistory } from "../history/event-history.ts";
 import type { AttemptNote } from "../topics/note.ts";
 
@@ -37,15 +37,15 @@ const LIMIT_BYTES = 1024;
  * callback runs in the same operation. It must not throw, because that operation settles other
  * deliveries too.
  */
-export type Outcome = Succeeded | Failed;
+export type DeliveryOutcome = SuccessOutcome | FailureOutcome;
 
-export interface Succeeded {
+export interface SuccessOutcome {
   readonly ok: true;
   readonly result?: string | undefined;
   readonly also?: (tx: Transaction) => void;
 }
 
-export interface Failed {
+export interface FailureOutcome {
   readonly ok: false;
   readonly error: string;
   /**
@@ -66,7 +66,7 @@ export interface Failed {
 
 interface Settlement {
   readonly delivery: Delivery;
-  readonly outcome: Outcome;
+  readonly outcome: DeliveryOutcome;
 }
 
 interface Pending extends Settlement {
@@ -94,7 +94,7 @@ interface Failure {
   readonly event: Uint8Array;
 }
 
-export class Settler {
+export class DeliverySettler {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #dispatcher: Dispatcher;
@@ -135,8 +135,8 @@ export class Settler {
    * first event's partition. Rejects with NOT_FOUND if the delivery is closed or is already being
    * settled.
    */
-  settle(delivery: Delivery, outcome: Outcome): Promise<number> {
-    if (!delivery.isOut || delivery.isSettling) return Promise.reject(notOut());
+  settle(delivery: Delivery, outcome: DeliveryOutcome): Promise<number> {
+    if (!delivery.isOut || delivery.isSettling) return Promise.reject(notOpenError());
     const invalid = outcomeError(delivery, outcome);
     // A delivery with no member and no start was taken out of the queue for a late response.
     const isRecalled = delivery.member === undefined && delivery.startedAt === undefined;
@@ -162,8 +162,8 @@ export class Settler {
    * with its consumer until the log record is durable, so that a lost record leaves it unsettled.
    * Throws NOT_FOUND if the delivery is closed or is already being settled.
    */
-  settleIn(tx: Transaction, delivery: Delivery, outcome: Outcome): void {
-    if (!delivery.isOut || delivery.isSettling) throw notOut();
+  settleIn(tx: Transaction, delivery: Delivery, outcome: DeliveryOutcome): void {
+    if (!delivery.isOut || delivery.isSettling) throw notOpenError();
     const invalid = outcomeError(delivery, outcome);
     if (invalid !== undefined) throw invalid;
     delivery.isSettling = delivery.isStored = true;
@@ -191,7 +191,7 @@ export class Settler {
     this.#pending = [];
     for (let from = 0; from < pending.length;) {
       const to = batchEnd(pending, from);
-      this.#storeBatch(pending.slice(from, to).filter((each) => isOut(each)));
+      this.#storeBatch(pending.slice(from, to).filter((each) => checkStillOpen(each)));
       from = to;
     }
   }
@@ -262,7 +262,7 @@ export class Settler {
       if (outcome.ok) {
         const { offset, count } = span;
         const { result } = outcome;
-        noteFinished(tx, at, span);
+        recordFinishTime(tx, at, span);
         this.#results.acknowledged(tx, group, { partition: at.partition, offset, count, result });
       }
       at.markSettled(tx, span);
@@ -277,7 +277,7 @@ export class Settler {
       const { offset } = retry;
       if (outcome.ok) {
         const { result } = outcome;
-        noteFinished(tx, at, { due: before.due, offset, count: 1 });
+        recordFinishTime(tx, at, { due: before.due, offset, count: 1 });
         this.#note(tx, { delivery, event: before.event }, { kind: "acknowledged" });
         this.#results.acknowledgedLate(tx, group, { partition: at.partition, offset, result });
       } else this.#fail(tx, { at, delivery, failure: { ...before, offset }, outcome });
@@ -311,7 +311,7 @@ export class Settler {
 
   #failSpan(
     tx: Transaction,
-    failed: { at: GroupPartition; span: GroupSpan; delivery: Delivery; outcome: Failed },
+    failed: { at: GroupPartition; span: GroupSpan; delivery: Delivery; outcome: FailureOutcome },
   ): void {
     const { at, span, delivery, outcome } = failed;
     const { isStored } = delivery;
@@ -329,20 +329,20 @@ export class Settler {
 
   #fail(
     tx: Transaction,
-    failed: { at: GroupPartition; delivery: Delivery; failure: Failure; outcome: Failed },
+    failed: { at: GroupPartition; delivery: Delivery; failure: Failure; outcome: FailureOutcome },
   ): void {
     const { at, delivery, failure, outcome } = failed;
     const { group } = delivery;
     const attempt = { delivery, event: failure.event };
     const { topic } = group;
-    const own = retryOfEvent(failure.event);
+    const own = retryPolicyOfEvent(failure.event);
     const { error, isPostponed = false, isFinal = false, backoffFactor = 1 } = outcome;
     const failures = failure.failures + (isPostponed ? 0 : 1);
     if ((isFinal || failures >= topic.attemptsFor(own)) && !isPostponed) {
       const dead = { ...failure, failures, error, stack: outcome.stack, deadAt: tx.now };
       const { offset } = failure;
       putDeadLetter(tx, group, { partition: at.partition.number, offset, failed: dead });
-      noteFinished(tx, at, { due: failure.due, offset, count: 1 });
+      recordFinishTime(tx, at, { due: failure.due, offset, count: 1 });
       this.#note(tx, attempt, { kind: "dead", error });
       this.#results.died(tx, group, { partition: at.partition, offset, failed: dead });
       tx.onApplied(() => {
@@ -362,7 +362,7 @@ export class Settler {
       group.postponedKeys.postpone(tx, postponed, { now: this.#clock.now(), until: retryAt });
     }
     const key = at.retries.keyAt(retryAt, failure.offset);
-    tx.put(key, encodeFailed({ ...failure, failures, error, deadAt: 0 }));
+    tx.put(key, encodeFailedEvent({ ...failure, failures, error, deadAt: 0 }));
     const end = isPostponed ? { kind: "postponed" as const } : { kind: "failed" as const, error };
     this.#note(tx, attempt, { nextAt: retryAt, ...end });
     tx.onApplied(() => {
@@ -372,8 +372,8 @@ export class Settler {
 }
 
 /** Returns whether the delivery is still open, and rejects the pending request if it is not. */
-function isOut({ delivery, reject }: Pending): boolean {
-  if (!delivery.isOut) reject(notOut());
+function checkStillOpen({ delivery, reject }: Pending): boolean {
+  if (!delivery.isOut) reject(notOpenError());
   return delivery.isOut;
 }
 
@@ -404,7 +404,10 @@ function freesSpace({ outcome }: Settlement): boolean {
 }
 
 /** Returns an error if the outcome is invalid for this delivery, and undefined otherwise. */
-export function outcomeError(delivery: Delivery, outcome: Outcome): CronosError | undefined {
+export function outcomeError(
+  delivery: Delivery,
+  outcome: DeliveryOutcome,
+): CronosError | undefined {
   const { events, group } = delivery;
   if (!outcome.ok && outcome.postponesKey === true && group.limits.perKey === undefined) {
     return new CronosError(
@@ -417,7 +420,7 @@ export function outcomeError(delivery: Delivery, outcome: Outcome): CronosError 
   return new CronosError("INVALID_ARGUMENT", text);
 }
 
-function notOut(): CronosError {
+function notOpenError(): CronosError {
   const text =
     "Delivery is not in progress: its events are settled, queued again, cancelled or replaced";
   return new CronosError("NOT_FOUND", text);

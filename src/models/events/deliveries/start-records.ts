@@ -15,20 +15,20 @@ import type { Shard } from "../../../shard/shard.ts";
 import { limitsPerKey } from "../groups/group-limits.ts";
 import type { Delivery, Group, Member } from "../groups/group.ts";
 import { ratesPrefix } from "../topics/rows.ts";
-import { isSingle, putLease } from "./lease-row.ts";
+import { isSingleEventDelivery, putLease } from "./lease-row.ts";
 
-/** The methods of `Dispatcher` that storeStarts() uses. */
-export interface HeldDeliveries {
+/** The methods of `Dispatcher` that storeDeliveryStarts() uses. */
+export interface DeliverySender {
   send(delivery: Delivery, member: Member): void;
   start(delivery: Delivery): void;
   giveBack(delivery: Delivery): void;
 }
 
 /**
- * Holds the delivery back for storeStarts() if its start must be stored first. Returns false if the
- * delivery can be sent immediately.
+ * Holds the delivery back for storeDeliveryStarts() if its start must be stored first. Returns
+ * false if the delivery can be sent immediately.
  */
-export function holdBack(delivery: Delivery, member: Member): boolean {
+export function holdUntilStartStored(delivery: Delivery, member: Member): boolean {
   const { group, events } = delivery;
   if (group.limiter === undefined || events.length === 0) return false;
   // The outcome of the key's previous event must be durable, or a crash would repeat it out of
@@ -45,10 +45,10 @@ export function holdBack(delivery: Delivery, member: Member): boolean {
  * Stores the starts of the group's held-back deliveries, and sends them once that is durable. If
  * the write fails, requeues them and returns false.
  */
-export async function storeStarts(
+export async function storeDeliveryStarts(
   shard: Shard,
   group: Group,
-  deliveries: HeldDeliveries,
+  deliveries: DeliverySender,
 ): Promise<boolean> {
   let isStored = true;
   try {
@@ -86,7 +86,7 @@ export function refundStart(delivery: Delivery): void {
 }
 
 /** Stores all outstanding refunds, because the database is closing. */
-export function storeRefunds(shard: Shard, groups: Iterable<Group>): void {
+export function storeRateRefunds(shard: Shard, groups: Iterable<Group>): void {
   for (const { limiter, topic, id } of groups) {
     if (limiter?.storesStarts !== true) continue;
     try {
@@ -106,5 +106,5 @@ export function storeRefunds(shard: Shard, groups: Iterable<Group>): void {
 export function needsLease(delivery: Delivery): boolean {
   const { limits } = delivery.group;
   const hasSlot = (limits.concurrency ?? limitsPerKey(limits).concurrency) !== undefined;
-  return hasSlot && delivery.member?.isReturning === true && isSingle(delivery);
+  return hasSlot && delivery.member?.isReturning === true && isSingleEventDelivery(delivery);
 }

@@ -1,5 +1,5 @@
 /** Counts a group's dead letters by error pattern and by due time. */
-import { TimeCounts } from "../topics/time-counts.ts";
+import { TimeHistogram } from "../topics/time-counts.ts";
 import { errorPattern } from "./error-pattern.ts";
 
 const PATTERNS_MAX = 1000;
@@ -7,7 +7,7 @@ const PATTERNS_MAX = 1000;
 export const OTHER_ERRORS = "*";
 
 /** An entry of the index that orders dead letters by time of death. */
-export interface DeadEntry {
+export interface DeadLetterEntry {
   readonly deadAt: number;
   readonly partition: number;
   readonly offset: number;
@@ -27,8 +27,8 @@ export interface ErrorCount {
   example: string;
 }
 
-export class DeadCounts {
-  readonly byDueTime = new TimeCounts();
+export class DeadLetterCounts {
+  readonly byDueTime = new TimeHistogram();
   readonly byPattern = new Map<string, ErrorCount>();
   /**
    * The number of dead letters that overflowed into OTHER_ERRORS. No pattern is added while it is
@@ -40,7 +40,7 @@ export class DeadCounts {
    */
   #last = { error: "", pattern: "" };
 
-  count({ deadAt, due, error }: DeadEntry, sign: 1 | -1): void {
+  count({ deadAt, due, error }: DeadLetterEntry, sign: 1 | -1): void {
     this.byDueTime.add(due, sign);
     const pattern = this.patternOf(error);
     if (pattern !== this.#last.pattern) this.#overflow += sign;

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { EventsShard } from "../../../../test/support/events-shard.ts";
-import { deadTimesPrefix, groupKey, jsonValue, prefixEnd } from "../topics/rows.ts";
-import { deadEntryOf, deleteDeadLetter, putDeadLetter } from "./dead-index.ts";
+import { deadLetterIndexPrefix, groupKey, jsonValue, prefixEnd } from "../topics/rows.ts";
+import { decodeDeadLetterEntry, deleteDeadLetter, putDeadLetter } from "./dead-index.ts";
 import { indexDeadLetters } from "./dead-indexer.ts";
 
 async function withGroup() {
@@ -11,8 +11,9 @@ async function withGroup() {
     const topic = model.catalog.ensure(tx, "t");
     return model.groups.ensure(tx, topic, { name: "g", ephemeral: false });
   });
-  const prefix = deadTimesPrefix(group.topic.id, group.id);
-  const entries = () => Array.from(shard.tip.range(prefix, prefixEnd(prefix)), deadEntryOf);
+  const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
+  const entries = () =>
+    Array.from(shard.tip.range(prefix, prefixEnd(prefix)), decodeDeadLetterEntry);
   return { shard, model, clock, group, prefix, entries };
 }
 

@@ -12,36 +12,36 @@ import type { Key } from "../../../base/key.ts";
 import { keyU16, keyU48, readKeyU16, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
-import { deadLetterKey, deadTimesPrefix } from "../topics/rows.ts";
+import { deadLetterKey, deadLetterIndexPrefix } from "../topics/rows.ts";
 import { deleteBlocker, putBlocker } from "./blockers.ts";
-import type { DeadEntry } from "./dead-counts.ts";
+import type { DeadLetterEntry } from "./dead-counts.ts";
 import { PATTERN_CHARACTERS_MAX } from "./error-pattern.ts";
 import type { Group } from "./group.ts";
-import { decodeFailed, encodeFailed } from "./retry.ts";
+import { decodeFailedEvent, encodeFailedEvent } from "./retry.ts";
 import type { FailedEvent } from "./retry.ts";
 
 const ERROR_AT = 6;
 /** The length of the key prefix, which holds the row kind, the topic id and the group id. */
 const PREFIX_LENGTH = 10;
 
-export interface DeadLetterAt {
+export interface LocatedDeadLetter {
   readonly partition: number;
   readonly offset: number;
   readonly failed: FailedEvent;
 }
 
 /** Stores a dead letter. It may replace an earlier one, because a seek can redeliver an event. */
-export function putDeadLetter(tx: Transaction, group: Group, letter: DeadLetterAt): void {
+export function putDeadLetter(tx: Transaction, group: Group, letter: LocatedDeadLetter): void {
   const key = deadLetterKey(group.topic.id, group.id, letter);
   const before = tx.get(key);
   if (before === undefined) tx.onApplied(() => group.deadLetters++);
-  else deleteEntry(tx, group, { ...letter, failed: decodeFailed(before) });
-  tx.put(key, encodeFailed(letter.failed));
-  putEntry(tx, group, letter);
+  else deleteEntry(tx, group, { ...letter, failed: decodeFailedEvent(before) });
+  tx.put(key, encodeFailedEvent(letter.failed));
+  putDeadLetterEntry(tx, group, letter);
   putBlocker(tx, group, { row: key, event: letter.failed.event });
 }
 
-export function deleteDeadLetter(tx: Transaction, group: Group, letter: DeadLetterAt): void {
+export function deleteDeadLetter(tx: Transaction, group: Group, letter: LocatedDeadLetter): void {
   const key = deadLetterKey(group.topic.id, group.id, letter);
   tx.delete(key);
   deleteBlocker(tx, group, key);
@@ -50,37 +50,37 @@ export function deleteDeadLetter(tx: Transaction, group: Group, letter: DeadLett
 }
 
 /** Adds the dead letter to the index, unless it is already indexed. */
-export function putEntry(tx: Transaction, group: Group, letter: DeadLetterAt): void {
+export function putDeadLetterEntry(tx: Transaction, group: Group, letter: LocatedDeadLetter): void {
   const key = entryKey(group, letter);
   if (!group.isIndexed && tx.get(key) !== undefined) return;
   const error = Buffer.from(letter.failed.error.slice(0, PATTERN_CHARACTERS_MAX), "utf8");
   const value = tx.reserve(key, ERROR_AT + error.length);
   value.writeUIntLE(letter.failed.due, 0, 6);
   value.set(error, ERROR_AT);
-  group.deadTally?.changed(tx, { key, item: deadEntryOf([key, value]) }, 1);
+  group.deadTally?.changed(tx, { key, item: decodeDeadLetterEntry([key, value]) }, 1);
 }
 
-function deleteEntry(tx: Transaction, group: Group, letter: DeadLetterAt): void {
+function deleteEntry(tx: Transaction, group: Group, letter: LocatedDeadLetter): void {
   const key = entryKey(group, letter);
   const value = tx.get(key);
   if (value === undefined) return;
-  group.deadTally?.changed(tx, { key, item: deadEntryOf([key, value]) }, -1);
+  group.deadTally?.changed(tx, { key, item: decodeDeadLetterEntry([key, value]) }, -1);
   tx.delete(key);
 }
 
-function entryKey(group: Group, { partition, offset, failed }: DeadLetterAt): Key {
-  return deadEntryKey(group, { deadAt: failed.deadAt, partition, offset });
+function entryKey(group: Group, { partition, offset, failed }: LocatedDeadLetter): Key {
+  return deadLetterEntryKey(group, { deadAt: failed.deadAt, partition, offset });
 }
 
-export function deadEntryKey(
+export function deadLetterEntryKey(
   group: Group,
-  { deadAt, partition, offset }: Pick<DeadEntry, "deadAt" | "partition" | "offset">,
+  { deadAt, partition, offset }: Pick<DeadLetterEntry, "deadAt" | "partition" | "offset">,
 ): Key {
-  const prefix = deadTimesPrefix(group.topic.id, group.id);
+  const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
   return prefix + keyU48(deadAt) + keyU16(partition) + keyU48(offset);
 }
 
-export function deadEntryOf([key, value]: Row): DeadEntry {
+export function decodeDeadLetterEntry([key, value]: Row): DeadLetterEntry {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   return {
     deadAt: readKeyU48(key, PREFIX_LENGTH),

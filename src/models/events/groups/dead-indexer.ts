@@ -5,7 +5,7 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Catalog } from "../topics/catalog.ts";
-import { putEntry } from "./dead-index.ts";
+import { putDeadLetterEntry } from "./dead-index.ts";
 import { readDeadLetters } from "./dead-letters.ts";
 import type { Group } from "./group.ts";
 import type { Groups } from "./groups.ts";
@@ -55,7 +55,7 @@ function indexPart(
   }
   const filter = { topic, groupId: group.id, ids: undefined };
   const { letters, next } = readDeadLetters(tx, filter, { after, limit: OPERATION_LETTERS });
-  for (const letter of letters) putEntry(tx, group, letter);
+  for (const letter of letters) putDeadLetterEntry(tx, group, letter);
   if (next === undefined) groups.markIndexed(tx, group);
   return next;
 }

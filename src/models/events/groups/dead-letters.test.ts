@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import type { Key } from "../../../base/key.ts";
-import type { DeadLetterFilter, DeadLetterPart } from "./dead-letters.ts";
+import type { DeadLetterFilter, DeadLetterBatch } from "./dead-letters.ts";
 import { changeDeadLetters, countDeadLetters, readDeadLetters } from "./dead-letters.ts";
 import { EventEncoder } from "../messages/event-encoder.ts";
 import { GroupPartition } from "./group-partition.ts";
 import { Group } from "./group.ts";
-import { HeldBlocks } from "./held-blocks.ts";
-import { decodeFailed, encodeFailed } from "./retry.ts";
+import { GroupBlockCache } from "./held-blocks.ts";
+import { decodeFailedEvent, encodeFailedEvent } from "./retry.ts";
 import { deadLetterKey } from "../topics/rows.ts";
 import { Topic } from "../topics/topic.ts";
 
@@ -38,7 +38,7 @@ function withLetters(counts: Readonly<Record<number, number>>) {
     const group = new Group(`g${id}`, topic, { id: Number(id), createdAt: 5, ephemeral: false });
     const at = new GroupPartition(group, topic.partition(0), {
       onWork: () => woken.push(group.id),
-      blocks: new HeldBlocks(),
+      blocks: new GroupBlockCache(),
     });
     group.partitions.set(0, at);
     store.run((tx) => {
@@ -46,7 +46,7 @@ function withLetters(counts: Readonly<Record<number, number>>) {
         const encoder = new EventEncoder();
         encoder.add({ topic: "t", id: `e${offset}`, at: 10, payload: "p" });
         const event = encoder.bytes.subarray(0, encoder.length);
-        const row = encodeFailed({ ...times, failures: 3, error: "hurt", event });
+        const row = encodeFailedEvent({ ...times, failures: 3, error: "hurt", event });
         tx.put(deadLetterKey(1, group.id, { partition: 0, offset }), row);
       }
     });
@@ -57,7 +57,7 @@ function withLetters(counts: Readonly<Record<number, number>>) {
   return { store, groups, woken, counted };
 }
 
-const shown = ({ letters }: DeadLetterPart): string =>
+const shown = ({ letters }: DeadLetterBatch): string =>
   letters.map(({ groupId, offset }) => `${groupId}:${offset}`).join(" ");
 
 test("readDeadLetters() continues after the last dead letter of a page", () => {
@@ -99,7 +99,7 @@ test("changeDeadLetters() redrives dead letters as first attempts in their own g
   const at = groups[1]?.partitions.get(0);
   assert.ok(at);
   for (const offset of [0, 1]) {
-    const { failures, error, deadAt, due } = decodeFailed(
+    const { failures, error, deadAt, due } = decodeFailedEvent(
       store.get(at.retries.keyAt(77, offset)) as Uint8Array,
     );
     assert.deepEqual([failures, error, deadAt, due], [0, "", 0, 10]);

@@ -8,17 +8,17 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Place } from "../dedup/find-event.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import type { Group } from "./group.ts";
 import type { FailedEvent } from "./retry.ts";
-import { decodeFailed, encodeFailed } from "./retry.ts";
+import { decodeFailedEvent, encodeFailedEvent } from "./retry.ts";
 import { deadLetterKey, deadLettersPrefix, prefixEnd, readDeadLetterKey } from "../topics/rows.ts";
-import { idOf } from "../messages/stored-event.ts";
-import { isUnanswered } from "./unanswered.ts";
-import type { Notes } from "../topics/note.ts";
+import { eventIdOf } from "../messages/stored-event.ts";
+import { isNoResponseError } from "./unanswered.ts";
+import type { HistoryRecorder } from "../topics/note.ts";
 import type { Topic } from "../topics/topic.ts";
 import { deleteDeadLetter } from "./dead-index.ts";
-import type { DeadLetterAt } from "./dead-index.ts";
+import type { LocatedDeadLetter } from "./dead-index.ts";
 
 /** The limits on the dead letters that one operation changes, and on the rows that it examines. */
 const OPERATION_LETTERS = 1000;
@@ -41,7 +41,7 @@ export interface DeadLetterFilter {
   readonly ids: ReadonlySet<string> | undefined;
 }
 
-export interface DeadLetterPart {
+export interface DeadLetterBatch {
   readonly letters: readonly StoredDeadLetter[];
   /** The key to continue after, or undefined if this is the last batch. */
   readonly next: Key | undefined;
@@ -52,7 +52,7 @@ export function readDeadLetters(
   view: ReadView,
   filter: DeadLetterFilter,
   page: { readonly after: Key | undefined; readonly limit: number },
-): DeadLetterPart {
+): DeadLetterBatch {
   const prefix = deadLettersPrefix(filter.topic.id, filter.groupId);
   const behind = `${page.after ?? ""}\x00`;
   const letters: StoredDeadLetter[] = [];
@@ -66,8 +66,8 @@ export function readDeadLetters(
     rows++;
     last = key;
     if (!isHeld(filter.topic, key)) continue;
-    const failed = decodeFailed(value);
-    if (filter.ids !== undefined && !filter.ids.has(idOf(failed.event))) continue;
+    const failed = decodeFailedEvent(value);
+    if (filter.ids !== undefined && !filter.ids.has(eventIdOf(failed.event))) continue;
     letters.push({ key, ...readDeadLetterKey(key), failed });
     bytes += value.length;
   }
@@ -89,13 +89,13 @@ function isHeld(topic: Topic, key: Key): boolean {
   return !topic.isDivided || topic.partitionAt(readDeadLetterKey(key).partition) !== undefined;
 }
 
-export interface LetterHooks {
-  readonly history: Notes;
-  readonly results: { purged(tx: Transaction, group: Group, place: Place): void };
+export interface DeadLetterHooks {
+  readonly history: HistoryRecorder;
+  readonly results: { purged(tx: Transaction, group: Group, place: EventLocation): void };
 }
 
 /** The parameters of one operation that changes a batch of dead letters. */
-export interface DeadLetterWork extends LetterHooks {
+export interface DeadLetterOperation extends DeadLetterHooks {
   readonly filter: DeadLetterFilter;
   readonly after: Key | undefined;
   /** The topic's groups. */
@@ -105,16 +105,16 @@ export interface DeadLetterWork extends LetterHooks {
 /**
  * A change of a dead letter: a redrive, which is due at `at` and starts at attempt 1, or a purge.
  */
-export type LetterChange =
+export type DeadLetterChange =
   | { readonly kind: "redriven"; readonly at: number }
   | { readonly kind: "purged" };
 
 /** Redrives or purges one batch of dead letters, and returns that batch. */
 export function changeDeadLetters(
   tx: Transaction,
-  { filter, after, groups, ...hooks }: DeadLetterWork,
-  change: LetterChange,
-): DeadLetterPart {
+  { filter, after, groups, ...hooks }: DeadLetterOperation,
+  change: DeadLetterChange,
+): DeadLetterBatch {
   const part = readDeadLetters(tx, filter, { after, limit: OPERATION_LETTERS });
   const byId = new Map(groups.map((group) => [group.id, group]));
   for (const letter of part.letters) {
@@ -127,8 +127,13 @@ export function changeDeadLetters(
 
 export function changeDeadLetter(
   tx: Transaction,
-  { group, letter, history, results }: LetterHooks & { group: Group; letter: DeadLetterAt },
-  change: LetterChange,
+  {
+    group,
+    letter,
+    history,
+    results,
+  }: DeadLetterHooks & { group: Group; letter: LocatedDeadLetter },
+  change: DeadLetterChange,
 ): void {
   const { partition, offset, failed } = letter;
   deleteDeadLetter(tx, group, letter);
@@ -140,7 +145,10 @@ export function changeDeadLetter(
     return results.purged(tx, group, { partition: at.partition, offset });
   }
   const key = at.retries.keyAt(change.at, offset);
-  tx.put(key, encodeFailed({ ...failed, failures: 0, error: "", stack: undefined, deadAt: 0 }));
+  tx.put(
+    key,
+    encodeFailedEvent({ ...failed, failures: 0, error: "", stack: undefined, deadAt: 0 }),
+  );
   tx.onApplied(() => {
     at.retries.added(key);
     at.wake();
@@ -158,8 +166,8 @@ export function acknowledgeDeadLetter(
 ): boolean {
   const key = deadLetterKey(group.topic.id, group.id, place);
   const row = tx.get(key);
-  const failed = row && decodeFailed(row);
-  if (failed === undefined || !isUnanswered(failed.error)) return false;
+  const failed = row && decodeFailedEvent(row);
+  if (failed === undefined || !isNoResponseError(failed.error)) return false;
   deleteDeadLetter(tx, group, { partition: place.partition, offset: place.offset, failed });
   return true;
 }

@@ -19,16 +19,16 @@
  */
 import { SIP_HASH_BYTES, writeSipHash } from "../../../base/sip-hash.ts";
 
-const PLACE_BYTES = 28;
-const ID_BYTES = PLACE_BYTES + SIP_HASH_BYTES;
-export const DRAWN_BYTES = 12;
-const DRAWN_END = 4 + DRAWN_BYTES;
+const FIELDS_BYTES = 28;
+const ID_BYTES = FIELDS_BYTES + SIP_HASH_BYTES;
+export const BATCH_ID_RANDOM_BYTES = 12;
+const BATCH_FIELDS_BYTES = 4 + BATCH_ID_RANDOM_BYTES;
 export const NO_SEQUENCE = 0xffffffffffff;
 /** The highest attempt number that fits in a delivery id. Higher attempts are capped. */
 export const ATTEMPT_MAX = 0xffff;
 
 /** The fields encoded in the id of a single-event delivery. */
-export interface DeliveryPlace {
+export interface DeliveryIdFields {
   readonly topicId: number;
   readonly groupId: number;
   readonly moves: number;
@@ -40,12 +40,12 @@ export interface DeliveryPlace {
   readonly serial: number;
 }
 
-export type DeliveryOrigin = Pick<DeliveryPlace, "topicId" | "partition">;
+export type DeliveryOrigin = Pick<DeliveryIdFields, "topicId" | "partition">;
 
 /** A scratch buffer shared by the synchronous functions of this file. */
 const bytes = Buffer.alloc(ID_BYTES);
 
-export function encodeDeliveryId(key: Buffer, place: DeliveryPlace): string {
+export function encodeDeliveryId(key: Buffer, place: DeliveryIdFields): string {
   bytes.writeUInt32LE(place.topicId, 0);
   bytes.writeUInt32LE(place.groupId, 4);
   bytes.writeUInt16LE(place.moves & 0xffff, 8);
@@ -54,13 +54,13 @@ export function encodeDeliveryId(key: Buffer, place: DeliveryPlace): string {
   bytes.writeUIntLE(place.offset, 18, 6);
   bytes.writeUInt16LE(Math.min(place.attempt, ATTEMPT_MAX), 24);
   bytes.writeUInt16LE(place.serial & 0xffff, 26);
-  writeSipHash(key, bytes, { start: 0, end: PLACE_BYTES, into: PLACE_BYTES });
+  writeSipHash(key, bytes, { start: 0, end: FIELDS_BYTES, into: FIELDS_BYTES });
   return bytes.toString("base64url");
 }
 
 /** Decodes the id of a single-event delivery. Returns undefined unless it was signed with `key`. */
-export function decodeDeliveryId(key: Buffer, id: string): DeliveryPlace | undefined {
-  const given = signedBytes(key, id, PLACE_BYTES);
+export function decodeDeliveryId(key: Buffer, id: string): DeliveryIdFields | undefined {
+  const given = signedBytes(key, id, FIELDS_BYTES);
   if (given === undefined) return undefined;
   return {
     topicId: given.readUInt32LE(0),
@@ -78,20 +78,22 @@ export function encodeBatchId(key: Buffer, of: DeliveryOrigin, drawn: Uint8Array
   bytes.writeUInt32LE(of.topicId, 0);
   bytes.set(drawn, 4);
   bytes.writeUInt16LE(of.partition, 10);
-  writeSipHash(key, bytes, { start: 0, end: DRAWN_END, into: DRAWN_END });
-  return bytes.toString("base64url", 0, DRAWN_END + SIP_HASH_BYTES);
+  writeSipHash(key, bytes, { start: 0, end: BATCH_FIELDS_BYTES, into: BATCH_FIELDS_BYTES });
+  return bytes.toString("base64url", 0, BATCH_FIELDS_BYTES + SIP_HASH_BYTES);
 }
 
 /** Returns the topic id in a single-event or batch id, or undefined unless `key` signed it. */
 export function topicIdOf(key: Buffer, id: string): number | undefined {
-  return (signedBytes(key, id, PLACE_BYTES) ?? signedBytes(key, id, DRAWN_END))?.readUInt32LE(0);
+  return (
+    signedBytes(key, id, FIELDS_BYTES) ?? signedBytes(key, id, BATCH_FIELDS_BYTES)
+  )?.readUInt32LE(0);
 }
 
 /**
  * Reads the topic and partition from a delivery id without verifying it, in order to route a
  * request. Only the owning shard can verify the id.
  */
-export function claimedOrigin(id: string): DeliveryOrigin | undefined {
+export function unverifiedDeliveryOrigin(id: string): DeliveryOrigin | undefined {
   if (typeof id !== "string" || bytes.write(id.slice(0, 16), "base64url") !== 12) return undefined;
   return { topicId: bytes.readUInt32LE(0), partition: bytes.readUInt16LE(10) };
 }

@@ -8,7 +8,7 @@ import type { Sleeper } from "../timing/alarm.ts";
 
 const DOUBLINGS_MAX = 6;
 
-export class Doubt implements Sleeper {
+export class HangSuspicion implements Sleeper {
   #times = 0;
   #onOver: (() => void) | undefined;
 

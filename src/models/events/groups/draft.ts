@@ -11,27 +11,27 @@ import { must } from "../../../base/assert.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { DeliveryContent, TakenRetry, TakenSpan } from "./group.ts";
-import type { Limiter } from "./limiter.ts";
-import type { Parked } from "./park.ts";
+import type { GroupLimiter } from "./limiter.ts";
+import type { EventsToPark } from "./park.ts";
 import { readRetry } from "./retry-queue.ts";
-import type { Retry } from "./retry-queue.ts";
+import type { RetryRef } from "./retry-queue.ts";
 import type { GroupSpan } from "./span-list.ts";
 import type { EventSource } from "../messages/stored-event.ts";
 
 /** A delivery of several events has at most this many bytes. */
 const DELIVERY_BYTES = 512 * 1024;
 /** The limits on the events that are parked together, since one operation copies them all. */
-export const PARKED_EVENTS = 1000;
-export const PARKED_BYTES = 4 * 1024 * 1024;
+export const PARK_BATCH_EVENTS_MAX = 1000;
+export const PARK_BATCH_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The events that were taken out of the queues: to be delivered, or to be parked. */
-export interface Selection extends DeliveryContent {
-  readonly parked: Parked;
+export interface DeliverySelection extends DeliveryContent {
+  readonly parked: EventsToPark;
   readonly isEmpty: boolean;
   readonly hasParked: boolean;
 }
 
-export class Draft implements Selection {
+export class DeliveryDraft implements DeliverySelection {
   readonly events: EventSource[] = [];
   readonly spans: TakenSpan[] = [];
   readonly retries: TakenRetry[] = [];
@@ -44,12 +44,12 @@ export class Draft implements Selection {
   };
   readonly #shard: Shard;
   readonly #countMax: number;
-  readonly #limiter: Limiter | undefined;
+  readonly #limiter: GroupLimiter | undefined;
   #bytes = 0;
   #parkedBytes = 0;
   #isFull = false;
 
-  constructor(shard: Shard, countMax: number, limiter: Limiter | undefined) {
+  constructor(shard: Shard, countMax: number, limiter: GroupLimiter | undefined) {
     this.#shard = shard;
     this.#countMax = countMax;
     this.#limiter = limiter;
@@ -113,19 +113,22 @@ export class Draft implements Selection {
 
   get #canPark(): boolean {
     const { spans, retries } = this.parked;
-    return spans.length + retries.length < PARKED_EVENTS && this.#parkedBytes < PARKED_BYTES;
+    return (
+      spans.length + retries.length < PARK_BATCH_EVENTS_MAX &&
+      this.#parkedBytes < PARK_BATCH_BYTES_MAX
+    );
   }
 
   /**
    * Returns whether an event earlier than the parked event is queued, which happens after a
    * requeue.
    */
-  #followsQueued(at: GroupPartition, parked: Retry): boolean {
+  #followsQueued(at: GroupPartition, parked: RetryRef): boolean {
     if (at.nextOffset > parked.offset) return false;
     return at.nextDue <= (readRetry(this.#shard.tip, parked)?.due ?? Number.NEGATIVE_INFINITY);
   }
 
-  #addAlone(at: GroupPartition, retry: Retry): void {
+  #addAlone(at: GroupPartition, retry: RetryRef): void {
     const failed = readRetry(this.#shard.tip, retry);
     if (failed === undefined) {
       // The retry row was deleted, so there is nothing to deliver.

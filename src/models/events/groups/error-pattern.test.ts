@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DeadCounts } from "./dead-counts.ts";
+import { DeadLetterCounts } from "./dead-counts.ts";
 import { errorPattern } from "./error-pattern.ts";
 
 const patterns: readonly (readonly [error: string, pattern: string])[] = [
@@ -16,8 +16,8 @@ test("errorPattern() replaces the variable parts of an error, except for status 
   for (const [error, pattern] of patterns) assert.equal(errorPattern(error), pattern);
 });
 
-test("DeadCounts limits its patterns, and subtracts each dead letter where it was counted", () => {
-  const counts = new DeadCounts();
+test("DeadLetterCounts limits its patterns, and subtracts each dead letter where it was counted", () => {
+  const counts = new DeadLetterCounts();
   const letters = Array.from({ length: 1200 }, (_, at) => {
     const error = String.fromCodePoint(0x4e00 + at);
     return { deadAt: at, partition: 0, offset: at, due: 1, error };

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Gate, isStoredRate } from "./gate.ts";
+import { LimitGate, isStoredRate } from "./gate.ts";
 
-test("end() frees a slot of a Gate, and only refund() frees a start", () => {
-  const gate = new Gate({ concurrency: 1, rate: { events: 1, perMs: 60_000 } }, () => {});
+test("end() frees a slot of a LimitGate, and only refund() frees a start", () => {
+  const gate = new LimitGate({ concurrency: 1, rate: { events: 1, perMs: 60_000 } }, () => {});
   gate.begin(0);
   assert.equal(gate.opensAt(0), Number.POSITIVE_INFINITY);
   gate.end();

@@ -6,7 +6,7 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { Sleeper } from "../timing/alarm.ts";
 import type { Limits, RateLimit } from "./group-limits.ts";
 import { RateWindow } from "./rate-window.ts";
-import type { Times } from "./rate-window.ts";
+import type { ClockReading } from "./rate-window.ts";
 
 /**
  * For a rate whose period is at most this long, starts are not stored, which saves a sync before
@@ -19,7 +19,7 @@ export function isStoredRate(rate: RateLimit | undefined): boolean {
   return rate !== undefined && rate.perMs > UNSTORED_MS_MAX;
 }
 
-export class Gate implements Sleeper {
+export class LimitGate implements Sleeper {
   inWork = 0;
   #window: RateWindow | undefined;
   #concurrency: number;
@@ -87,7 +87,7 @@ export class Gate implements Sleeper {
   /**
    * Stores the recent starts if they have changed and the rate's period is long enough to need it.
    */
-  store(tx: Transaction, row: Key, time: Times): void {
+  store(tx: Transaction, row: Key, time: ClockReading): void {
     const window = this.#window;
     if (!this.#isChanged || window === undefined || !isStoredRate(window.limit)) return;
     tx.put(row, window.encode(time));
@@ -97,7 +97,7 @@ export class Gate implements Sleeper {
     });
   }
 
-  restore(value: Uint8Array, time: Times): void {
+  restore(value: Uint8Array, time: ClockReading): void {
     this.#window?.restore(value, time);
   }
 }

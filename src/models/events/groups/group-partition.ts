@@ -9,22 +9,26 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Sleeper } from "../timing/alarm.ts";
 import type { Block } from "../topics/block.ts";
-import { readFired } from "../topics/fired.ts";
+import { readFiredLog } from "../topics/fired.ts";
 import { ParkedQueue } from "./parked-queue.ts";
-import { LeftOut } from "./left-out.ts";
+import { SkippedEvents } from "./left-out.ts";
 import { findBlock } from "../topics/lookup.ts";
-import type { FiredListener, FiredPlace, GroupEventState } from "../topics/fired-listener.ts";
+import type {
+  GroupPartitionState,
+  FiredEventLocation,
+  GroupEventState,
+} from "../topics/fired-listener.ts";
 import type { Partition } from "../topics/partition.ts";
-import type { Position } from "../topics/position.ts";
+import type { StoredGroupPosition } from "../topics/position.ts";
 import { RetryQueue } from "./retry-queue.ts";
-import type { Retry } from "./retry-queue.ts";
-import { decodeFailed } from "./retry.ts";
+import type { RetryRef } from "./retry-queue.ts";
+import { decodeFailedEvent } from "./retry.ts";
 import { deadLetterKey, positionKey } from "../topics/rows.ts";
-import type { BlockHolder, HeldBlocks } from "./held-blocks.ts";
+import type { BlockHolder, GroupBlockCache } from "./held-blocks.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import { SpanList } from "./span-list.ts";
 import type { GroupSpan } from "./span-list.ts";
-import type { Watched } from "./row-watcher.ts";
+import type { WatchedGroup } from "./row-watcher.ts";
 
 /** The maximum number of fired events that are read ahead into the in-memory queue. */
 export const QUEUED_EVENTS_MAX = 4096;
@@ -37,10 +41,10 @@ const READS_PER_FILL = 4;
 export interface GroupPartitionHooks {
   /** Called when there may be events to deliver. */
   readonly onWork: () => void;
-  readonly blocks: HeldBlocks;
+  readonly blocks: GroupBlockCache;
 }
 
-export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
+export class GroupPartition implements Sleeper, GroupPartitionState, BlockHolder {
   readonly topicId: number;
   readonly groupId: number;
   readonly ephemeral: boolean;
@@ -48,7 +52,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
   readonly key: Key;
   readonly retries: RetryQueue;
   readonly parked: ParkedQueue;
-  readonly #leftOut: LeftOut;
+  readonly #leftOut: SkippedEvents;
   readonly #spans = new SpanList();
   #offsetMin = 0;
   #dueMin = 0;
@@ -62,10 +66,10 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
   /** The value of the partition's `rewrites` when `#block` was read, to detect a stale block. */
   #blockRewrites = 0;
   readonly #onWork: () => void;
-  readonly #blocks: HeldBlocks;
+  readonly #blocks: GroupBlockCache;
 
   constructor(
-    group: Watched & { readonly id: number; readonly ephemeral: boolean },
+    group: WatchedGroup & { readonly id: number; readonly ephemeral: boolean },
     partition: Partition,
     { onWork, blocks }: GroupPartitionHooks,
   ) {
@@ -80,7 +84,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     this.retries = new RetryQueue(topicId, group.id, partition.number);
     this.parked = new ParkedQueue(topicId, group.id, partition.number);
     this.retries.group = this.parked.group = group;
-    this.#leftOut = new LeftOut(topicId, group.id, partition.number);
+    this.#leftOut = new SkippedEvents(topicId, group.id, partition.number);
   }
 
   /** Called by the alarm when the next retry is due. */
@@ -89,7 +93,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
   }
 
   /** Resets the in-memory state to a stored position. */
-  moveTo(position: Position, view: ReadView): void {
+  moveTo(position: StoredGroupPosition, view: ReadView): void {
     const { gaps } = position;
     const spans = this.#spans;
     spans.reset(gaps[0]?.sequence ?? position.sequence, position.offset);
@@ -222,7 +226,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     this.#spans.shorten(span, count);
   }
 
-  whereIs(view: ReadView, event: FiredPlace): GroupEventState {
+  whereIs(view: ReadView, event: FiredEventLocation): GroupEventState {
     if (this.#leftOut.has(event.offset)) return "acknowledged";
     const state = this.#spanState(event);
     if (state === "queued") return "ready";
@@ -239,7 +243,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     return view.get(letter) === undefined ? "acknowledged" : "dead";
   }
 
-  cancel(tx: Transaction, event: FiredPlace): void {
+  cancel(tx: Transaction, event: FiredEventLocation): void {
     for (const owner of [this.retries, this.parked]) {
       const row = owner.find(event.offset);
       if (row === undefined) continue;
@@ -250,7 +254,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     if (this.#spanState(event) === "queued") tx.onApplied(() => this.#cancelled++);
   }
 
-  leaveOut(tx: Transaction, event: FiredPlace, offset: number): void {
+  leaveOut(tx: Transaction, event: FiredEventLocation, offset: number): void {
     if (!this.#isBeforeStart(event)) this.#leftOut.add(tx, offset);
   }
 
@@ -282,14 +286,14 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
   eventOfRow(view: ReadView, offset: number): Uint8Array | undefined {
     const row = this.retries.find(offset) ?? this.parked.find(offset);
     const value = row === undefined ? undefined : view.get(row);
-    return value === undefined ? undefined : decodeFailed(value).event;
+    return value === undefined ? undefined : decodeFailedEvent(value).event;
   }
 
   /**
    * Takes the event from the retries or the parked events, or returns undefined if it is in
    * neither.
    */
-  pickRow(view: ReadView, offset: number): Retry | undefined {
+  pickRow(view: ReadView, offset: number): RetryRef | undefined {
     return this.retries.pick(view, offset) ?? this.parked.pick(view, offset);
   }
 
@@ -315,7 +319,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
    * Computes the position to store, including all spans marked as settled. It changes no state,
    * because the operation may be undone.
    */
-  position(): Position {
+  position(): StoredGroupPosition {
     const dueMinEnd = Number.isFinite(this.#dueMinEnd) ? { dueMinEnd: this.#dueMinEnd } : {};
     const start = { offsetMin: this.#offsetMin, dueMin: this.#dueMin, ...dueMinEnd };
     return { ...this.#spans.position(), ...start };
@@ -358,14 +362,14 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
     this.#dropBlock();
   }
 
-  #spanState({ span: dueSpan, offset }: FiredPlace): GroupSpan["state"] {
+  #spanState({ span: dueSpan, offset }: FiredEventLocation): GroupSpan["state"] {
     if (dueSpan === undefined) return "settled";
     const sequence = dueSpan.sequence + offset - dueSpan.offset;
     if (sequence < this.#spans.read) return this.#spans.find(sequence)?.state ?? "settled";
     return this.#isBeforeStart({ span: dueSpan, offset }) ? "settled" : "queued";
   }
 
-  #isBeforeStart({ span: dueSpan, offset }: FiredPlace): boolean {
+  #isBeforeStart({ span: dueSpan, offset }: FiredEventLocation): boolean {
     return offset < (dueSpan === undefined ? this.#offsetMin : this.#startOf(dueSpan.due));
   }
 
@@ -393,7 +397,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
   #readTo(view: ReadView, to: number): void {
     const { read, queuedEvents } = this.#spans;
     const eventsMax = Math.max(1, QUEUED_EVENTS_MAX - queuedEvents);
-    const dueSpans = readFired(view, this.partition, { from: read, to, eventsMax });
+    const dueSpans = readFiredLog(view, this.partition, { from: read, to, eventsMax });
     for (const dueSpan of dueSpans) this.#append(dueSpan);
     // Retention removes only events that were settled or are older than the group.
     if (dueSpans.length === 0) this.#appendSettled(view, to);
@@ -411,7 +415,7 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
 
   #appendSettled(view: ReadView, to: number): void {
     if (to === this.#spans.read) return;
-    const [last] = readFired(view, this.partition, { from: to - 1, to, eventsMax: 1 });
+    const [last] = readFiredLog(view, this.partition, { from: to - 1, to, eventsMax: 1 });
     const endOffset = last === undefined ? this.#spans.offset : last.offset + last.count;
     this.#spans.appendSettled(to, endOffset);
   }
@@ -419,5 +423,5 @@ export class GroupPartition implements Sleeper, FiredListener, BlockHolder {
 
 function hasFailed(view: ReadView, row: Key): boolean {
   const value = view.get(row);
-  return value !== undefined && decodeFailed(value).failures > 0;
+  return value !== undefined && decodeFailedEvent(value).failures > 0;
 }

@@ -16,21 +16,21 @@
 import { Fifo } from "../../../base/fifo.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Timer } from "../../../ports/clock.ts";
-import { retryOfEvent } from "../messages/retry-policy.ts";
+import { retryPolicyOfEvent } from "../messages/retry-policy.ts";
 import type { Sleeper } from "../timing/alarm.ts";
-import { Doubt } from "./doubt.ts";
+import { HangSuspicion } from "./doubt.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import type { GroupPartition } from "./group-partition.ts";
-import type { Limiter } from "./limiter.ts";
-import { Pace } from "./pace.ts";
-import type { Retry } from "./retry-queue.ts";
+import type { GroupLimiter } from "./limiter.ts";
+import { AdaptiveWindow } from "./pace.ts";
+import type { RetryRef } from "./retry-queue.ts";
 import { SentEvent } from "./sent-event.ts";
 import type { GroupSpan } from "./span-list.ts";
 import type { EventSource } from "../messages/stored-event.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { PlacedMark } from "./work-mark.ts";
+import type { ActiveWorkMark } from "./work-mark.ts";
 import type { RowTally } from "../topics/row-tally.ts";
-import type { DeadCounts, DeadEntry } from "./dead-counts.ts";
+import type { DeadLetterCounts, DeadLetterEntry } from "./dead-counts.ts";
 import type { KeyOrder } from "./key-order.ts";
 import { PostponedKeys } from "./postponed-keys.ts";
 
@@ -53,7 +53,7 @@ export interface GroupRow {
 }
 
 /** The protocol and network address of a remote consumer. */
-export interface Origin {
+export interface ConsumerAddress {
   readonly protocol: string;
   /** The address in the form host:port. */
   readonly address: string;
@@ -69,7 +69,7 @@ export interface MovedMember {
 
 /** Receives deliveries; see engine/events/encoded-events.ts EncodedSubscriber. */
 export interface Subscriber {
-  readonly origin?: Origin | undefined;
+  readonly origin?: ConsumerAddress | undefined;
   deliver(delivery: Delivery): boolean;
   ended(reason: string): void;
   /** Called when the delivery is taken from the member before the member has settled it. */
@@ -125,7 +125,7 @@ export class Member {
   readonly isReturning: boolean;
   readonly takesByPriority: boolean;
   readonly isBrief: boolean;
-  readonly pace: Pace;
+  readonly pace: AdaptiveWindow;
   /** The member's open deliveries, in the order in which they were sent. */
   readonly deliveries = new Set<Delivery>();
   /**
@@ -146,7 +146,7 @@ export class Member {
    * Whether the member let a delivery time out and has been silent since. Others are served first.
    */
   isStuck = false;
-  readonly doubt = new Doubt();
+  readonly doubt = new HangSuspicion();
   /** The monotonic time of the member's last response to a delivery. */
   heardAt = Number.NEGATIVE_INFINITY;
   /** The shard time of the member's last acknowledgement. */
@@ -199,7 +199,13 @@ export class Member {
     // A reconnecting consumer asks for more credits itself, so its window starts at its handler
     // count.
     const first = options.isReturning ? { first: options.handlers ?? 1 } : {};
-    this.pace = new Pace({ windowMax, batch, ackTimeoutMs, credits: options.credits, ...first });
+    this.pace = new AdaptiveWindow({
+      windowMax,
+      batch,
+      ackTimeoutMs,
+      credits: options.credits,
+      ...first,
+    });
   }
 
   /** The partitions that the member consumes, highest priority first. */
@@ -359,7 +365,7 @@ export class Group {
   /** Whether all dead letters are indexed by time of death. */
   isIndexed: boolean;
   /** The dead letter counts by error and due time. They are built when they are first requested. */
-  deadTally: RowTally<DeadEntry, DeadCounts> | undefined;
+  deadTally: RowTally<DeadLetterEntry, DeadLetterCounts> | undefined;
   /** The number of attempts with each outcome since the database was opened. */
   readonly totals = { acknowledged: 0, failed: 0, died: 0 };
   /** The shard time of the last acknowledgement by any member. */
@@ -370,7 +376,7 @@ export class Group {
   isPaused: boolean;
   limits: GroupLimits;
   /** Enforces the limits. It is undefined if the group has no limits and no parked events. */
-  limiter: Limiter | undefined;
+  limiter: GroupLimiter | undefined;
   /** Keeps the events of each key in order. It exists only if `perKey.ordered` is set. */
   order: KeyOrder | undefined;
   readonly postponedKeys: PostponedKeys;
@@ -422,7 +428,7 @@ export interface TakenSpan {
 
 export interface TakenRetry {
   readonly at: GroupPartition;
-  readonly retry: Retry;
+  readonly retry: RetryRef;
 }
 
 /** The contents of a delivery. */
@@ -486,7 +492,7 @@ export class Delivery implements Sleeper {
   /** The monotonic time at which the acknowledgement timeout expires. */
   endsAt = 0;
   /** The delivery's crash mark, if a handler in this process is running it. See in-work.ts. */
-  mark: PlacedMark | undefined;
+  mark: ActiveWorkMark | undefined;
   readonly #hooks: DeliveryHooks;
   #id: string | undefined;
 
@@ -528,7 +534,8 @@ export class Delivery implements Sleeper {
   /** Whether the events become dead letters if this delivery fails. */
   get isLastAttempt(): boolean {
     const [only, other] = this.events;
-    const own = only !== undefined && other === undefined ? retryOfEvent(only.bytes) : undefined;
+    const own =
+      only !== undefined && other === undefined ? retryPolicyOfEvent(only.bytes) : undefined;
     return this.attempt >= this.group.topic.attemptsFor(own);
   }
 

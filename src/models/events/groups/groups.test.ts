@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { hasCode } from "../../../../test/support/test-shard.ts";
 import { Catalog } from "../topics/catalog.ts";
-import { appendFired } from "../topics/fired.ts";
+import { appendFiredLog } from "../topics/fired.ts";
 import type { SeekTarget } from "./groups.ts";
-import { Groups, checkGroupName, checkReached } from "./groups.ts";
+import { Groups, checkGroupName, checkSeekOffset } from "./groups.ts";
 import { decodePosition, encodePosition } from "../topics/position.ts";
-import type { Position } from "../topics/position.ts";
+import type { StoredGroupPosition } from "../topics/position.ts";
 import { deadLetterKey, groupKey, retriesPrefix, retryKey } from "../topics/rows.ts";
 
 const settings = {
@@ -33,7 +33,7 @@ function newGroups() {
     { due: 20, offset: 5, count: 3 },
     { due: 10, offset: 0, count: 5 },
   ];
-  store.run((tx) => appendFired(tx, partition, { spans: runs }));
+  store.run((tx) => appendFiredLog(tx, partition, { spans: runs }));
   partition.nextOffset = 8;
   partition.durableSequence = partition.nextSequence;
   const ensure = (name: string, target?: SeekTarget) =>
@@ -92,21 +92,21 @@ test("ensurePosition() creates a position at the target, and only once", () => {
   }
 });
 
-test("checkReached() requires an offset that one of the partitions has reached", () => {
+test("checkSeekOffset() requires an offset that one of the partitions has reached", () => {
   const { topic, partition } = newGroups();
   const other = topic.partition(1);
   other.nextOffset = 3;
   for (const target of ["earliest", "latest", { time: 9e12 }, { offset: 8 }] as const) {
-    checkReached(target, [other, partition]);
+    checkSeekOffset(target, [other, partition]);
   }
   const wrong = /: Position in partition 1 of topic t must be at most 3, the end: got 4$/;
-  assert.throws(() => checkReached({ offset: 4 }, [other]), wrong);
-  assert.throws(() => checkReached({ offset: 9 }, topic.partitions), hasCode("OUT_OF_RANGE"));
+  assert.throws(() => checkSeekOffset({ offset: 4 }, [other]), wrong);
+  assert.throws(() => checkSeekOffset({ offset: 9 }, topic.partitions), hasCode("OUT_OF_RANGE"));
 });
 
 test("bringBack() clamps a position beyond the end, and leaves other positions unchanged", () => {
   const start = { sequence: 0, offset: 0, offsetMin: 0, dueMin: 0, gaps: [] };
-  const cases: readonly (readonly [Position, Position])[] = [
+  const cases: readonly (readonly [StoredGroupPosition, StoredGroupPosition])[] = [
     [
       { ...start, offset: 50, offsetMin: 50 },
       { ...start, offset: 8, offsetMin: 8 },
@@ -134,7 +134,7 @@ test("bringBack() clamps a position beyond the end, and leaves other positions u
     assert.deepEqual(decodePosition(store.get(at.key) as Uint8Array), expected);
     assert.equal(at.isAhead, false);
     // Events published from now on are delivered, whatever their due time.
-    store.run((tx) => appendFired(tx, partition, { spans: [{ due: 12, offset: 8, count: 1 }] }));
+    store.run((tx) => appendFiredLog(tx, partition, { spans: [{ due: 12, offset: 8, count: 1 }] }));
     partition.durableSequence = partition.nextSequence;
     at.fill(store);
     let last = at.take(1);

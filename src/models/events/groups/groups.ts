@@ -5,26 +5,26 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { Catalog } from "../topics/catalog.ts";
 import { deleteBlockers } from "./blockers.ts";
 import { countDeadLetters } from "./dead-letters.ts";
-import { readFired } from "../topics/fired.ts";
+import { readFiredLog } from "../topics/fired.ts";
 import { blockingTag } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
 import { GroupPartition } from "./group-partition.ts";
 import type { GroupRow } from "./group.ts";
 import { Group } from "./group.ts";
-import { HeldBlocks } from "./held-blocks.ts";
-import type { Position } from "../topics/position.ts";
+import { GroupBlockCache } from "./held-blocks.ts";
+import type { StoredGroupPosition } from "../topics/position.ts";
 import { decodePosition, encodePosition } from "../topics/position.ts";
 import type { SentPlace } from "./resume-id.ts";
 import {
   blockersPrefix,
   deadLettersPrefix,
-  deadTimesPrefix,
+  deadLetterIndexPrefix,
   groupKey,
   groupKeyName,
   groupsPrefix,
   jsonValue,
   leasesPrefix,
-  leftOutPrefix,
+  skippedEventsPrefix,
   parkedPrefix,
   positionKey,
   positionsPrefix,
@@ -37,7 +37,7 @@ import {
 } from "../topics/rows.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { Topic } from "../topics/topic.ts";
-import { movedAway } from "../topics/topic.ts";
+import { topicMovedError } from "../topics/topic.ts";
 
 /** The maximum length of a group name, in characters. */
 export const GROUP_CHARACTERS_MAX = 255;
@@ -59,7 +59,7 @@ interface PartitionEnd extends Pick<Partition, "number" | "nextOffset"> {
 }
 
 /** Throws OUT_OF_RANGE when the target is an offset that none of the partitions has reached. */
-export function checkReached(target: SeekTarget, partitions: readonly PartitionEnd[]): void {
+export function checkSeekOffset(target: SeekTarget, partitions: readonly PartitionEnd[]): void {
   if (typeof target === "string" || !("offset" in target)) return;
   const end = partitions.reduce((most, { nextOffset }) => Math.max(most, nextOffset), 0);
   if (target.offset <= end) return;
@@ -93,7 +93,7 @@ export class Groups {
   /** The groups of each topic by name. The map is weak, so entries disappear with their topics. */
   readonly #byTopic = new WeakMap<Topic, Map<string, Group>>();
   readonly #onWork: (group: Group) => void;
-  readonly #blocks = new HeldBlocks();
+  readonly #blocks = new GroupBlockCache();
 
   constructor(catalog: Catalog, onWork: (group: Group) => void) {
     this.#catalog = catalog;
@@ -127,7 +127,7 @@ export class Groups {
     const known = this.of(topic).get(name);
     if (known !== undefined) return known;
     checkGroupName(name);
-    if (topic.isDivided && options.id === undefined) throw movedAway(topic.name);
+    if (topic.isDivided && options.id === undefined) throw topicMovedError(topic.name);
     const id = options.id ?? this.#catalog.nextGroupId(tx);
     const row: GroupRow = { id, createdAt: tx.now, ephemeral, indexed: true };
     tx.put(groupKey(topic.id, name), jsonValue(row));
@@ -179,7 +179,7 @@ export class Groups {
     const { at, target } = move;
     const place = [at.topicId, at.groupId, at.partition.number] as const;
     group.postponedKeys.clear(tx);
-    const kinds = [retriesPrefix, parkedPrefix, leasesPrefix, leftOutPrefix, blockersPrefix];
+    const kinds = [retriesPrefix, parkedPrefix, leasesPrefix, skippedEventsPrefix, blockersPrefix];
     for (const prefixOf of kinds) {
       const prefix = prefixOf(...place);
       tx.deleteRange(prefix, prefixEnd(prefix));
@@ -203,7 +203,7 @@ export class Groups {
   bringBack(tx: Transaction, topic: Topic): void {
     for (const group of this.of(topic).values()) {
       for (const at of group.partitions.values()) {
-        if (at.isAhead) this.#store(tx, at, upTo(at.partition.nextOffset, at.position()));
+        if (at.isAhead) this.#store(tx, at, clampPosition(at.partition.nextOffset, at.position()));
       }
     }
   }
@@ -220,7 +220,8 @@ export class Groups {
 
   /** Stores new limits for the group. Dispatcher.limit() applies them. */
   setLimits(tx: Transaction, group: Group, limits: GroupLimits): void {
-    if (group.topic.isDivided && Object.keys(limits).length > 0) throw movedAway(group.topic.name);
+    if (group.topic.isDivided && Object.keys(limits).length > 0)
+      throw topicMovedError(group.topic.name);
     const before = group.limits;
     group.limits = limits;
     tx.onUndone(() => {
@@ -258,7 +259,7 @@ export class Groups {
    * Deletes the dead letter index for a rebuild, because this shard now holds different partitions.
    */
   dropIndex(tx: Transaction, group: Group): void {
-    const prefix = deadTimesPrefix(group.topic.id, group.id);
+    const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
     tx.deleteRange(prefix, prefixEnd(prefix));
     group.isIndexed = group.deadLetters === 0;
     this.#put(tx, group);
@@ -273,9 +274,9 @@ export class Groups {
       positionsPrefix(topic.id, id),
       retriesPrefix(topic.id, id),
       deadLettersPrefix(topic.id, id),
-      deadTimesPrefix(topic.id, id),
+      deadLetterIndexPrefix(topic.id, id),
       leasesPrefix(topic.id, id),
-      leftOutPrefix(topic.id, id),
+      skippedEventsPrefix(topic.id, id),
       parkedPrefix(topic.id, id),
       ratesPrefix(topic.id, id),
       blockersPrefix(topic.id, id),
@@ -365,7 +366,7 @@ export class Groups {
     tx.put(groupKey(group.topic.id, group.name), jsonValue(rowOf(group)));
   }
 
-  #store(tx: Transaction, at: GroupPartition, position: Position): void {
+  #store(tx: Transaction, at: GroupPartition, position: StoredGroupPosition): void {
     tx.put(at.key, encodePosition(position));
     at.moveTo(position, tx);
   }
@@ -384,15 +385,19 @@ function rowOf(group: Group): GroupRow {
   };
 }
 
-function startPosition(view: ReadView, partition: Partition, target: SeekTarget): Position {
+function startPosition(
+  view: ReadView,
+  partition: Partition,
+  target: SeekTarget,
+): StoredGroupPosition {
   const end = partition.nextSequence;
   const start = { sequence: 0, offset: 0, offsetMin: 0, dueMin: 0, gaps: [] };
   if (target === "earliest") return start;
-  if (target === "latest") return { ...start, ...placeAt(view, partition, end) };
+  if (target === "latest") return { ...start, ...positionAt(view, partition, end) };
   if ("resume" in target) {
     const { sequence = 0, offsetMin = 0 } = target.resume.get(partition.number) ?? {};
     // Events that were sent may have been lost since, if fsync-mode allows that.
-    const place = placeAt(view, partition, Math.min(sequence, end));
+    const place = positionAt(view, partition, Math.min(sequence, end));
     return { ...start, ...place, offsetMin: Math.min(offsetMin, partition.nextOffset) };
   }
   // One offset applies to all partitions. A partition that has not reached it starts at its end.
@@ -404,7 +409,7 @@ function startPosition(view: ReadView, partition: Partition, target: SeekTarget)
 }
 
 /** Returns the position, clamped so that it skips no event at offset `end` or later. */
-function upTo(end: number, position: Position): Position {
+function clampPosition(end: number, position: StoredGroupPosition): StoredGroupPosition {
   const { offset, offsetMin, dueMinEnd = end } = position;
   return {
     ...position,
@@ -415,8 +420,8 @@ function upTo(end: number, position: Position): Position {
 }
 
 /** Returns the sequence number together with the offset that follows the previous fired event. */
-function placeAt(view: ReadView, partition: Partition, sequence: number) {
+function positionAt(view: ReadView, partition: Partition, sequence: number) {
   const range = { from: sequence - 1, to: sequence, eventsMax: 1 };
-  const [last] = readFired(view, partition, range);
+  const [last] = readFiredLog(view, partition, range);
   return { sequence, offset: last === undefined ? 0 : last.offset + last.count };
 }

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { BlockHolder } from "./held-blocks.ts";
-import { HeldBlocks } from "./held-blocks.ts";
+import { GroupBlockCache } from "./held-blocks.ts";
 
-test("HeldBlocks evicts the oldest blocks when the total size exceeds the limit", () => {
-  const blocks = new HeldBlocks(100);
+test("GroupBlockCache evicts the oldest blocks when the total size exceeds the limit", () => {
+  const blocks = new GroupBlockCache(100);
   const held = new Set<string>();
   const holder = (name: string): BlockHolder => ({ forgetBlock: () => held.delete(name) });
   const holders = new Map(["a", "b", "c"].map((name) => [name, holder(name)]));

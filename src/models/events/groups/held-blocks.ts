@@ -10,7 +10,7 @@ export interface BlockHolder {
   forgetBlock(): void;
 }
 
-export class HeldBlocks {
+export class GroupBlockCache {
   readonly #bytesMax: number;
   /** The size of each holder's block, oldest first. */
   readonly #holders = new Map<BlockHolder, number>();

@@ -20,15 +20,15 @@ import {
   retriesPrefix,
 } from "../topics/rows.ts";
 import type { GroupPartition } from "./group-partition.ts";
-import type { Limiter } from "./limiter.ts";
-import { precedes, RankHeap } from "./rank-heap.ts";
-import type { Rank } from "./rank-heap.ts";
-import { decodeFailed } from "./retry.ts";
-import type { RowKind, RowWatcher } from "./row-watcher.ts";
+import type { GroupLimiter } from "./limiter.ts";
+import { rankPrecedes, RankHeap } from "./rank-heap.ts";
+import type { EventRank } from "./rank-heap.ts";
+import { decodeFailedEvent } from "./retry.ts";
+import type { EventRowKind, RowWatcher } from "./row-watcher.ts";
 
-interface Entry extends Rank {
+interface Entry extends EventRank {
   readonly row: Key;
-  readonly kind: RowKind;
+  readonly kind: EventRowKind;
   /**
    * The value of the ordering tag. An event without the tag has no key and waits for no other
    * event.
@@ -49,13 +49,13 @@ export interface KeyOrderParts {
   readonly topicId: number;
   readonly groupId: number;
   readonly shard: { readonly tip: ReadView };
-  readonly limiter: Limiter;
+  readonly limiter: GroupLimiter;
   /** Called when there may be events to deliver. */
   readonly onWork: () => void;
 }
 
 export class KeyOrder implements RowWatcher {
-  readonly limiter: Limiter;
+  readonly limiter: GroupLimiter;
   readonly #parts: KeyOrderParts;
   readonly #entries = new Map<Key, Entry>();
   readonly #queues = new Map<string, KeyQueue>();
@@ -68,7 +68,7 @@ export class KeyOrder implements RowWatcher {
     this.limiter = parts.limiter;
   }
 
-  added(row: Key, kind: RowKind): void {
+  added(row: Key, kind: EventRowKind): void {
     if (this.#isStale) return;
     this.#add(row, kind, this.#parts.shard.tip.get(row));
     this.returned(row);
@@ -112,14 +112,14 @@ export class KeyOrder implements RowWatcher {
   /**
    * Returns whether the event may start: it is the first of its key, and the key's limits allow it.
    */
-  admits(key: string, event: Rank): boolean {
+  admits(key: string, event: EventRank): boolean {
     this.#refresh();
     const first = this.#firstOf(key);
-    return (first === undefined || !precedes(first, event)) && this.limiter.admits(key);
+    return (first === undefined || !rankPrecedes(first, event)) && this.limiter.admits(key);
   }
 
   /** Returns the partition's earliest parked event that may start now. */
-  nextParked(at: GroupPartition): (Rank & { readonly row: Key }) | undefined {
+  nextParked(at: GroupPartition): (EventRank & { readonly row: Key }) | undefined {
     this.#refresh();
     const candidates = this.#candidates.get(at.partition.number);
     if (candidates === undefined) return undefined;
@@ -161,9 +161,9 @@ export class KeyOrder implements RowWatcher {
     candidates.push(entry);
   }
 
-  #add(row: Key, kind: RowKind, value: Uint8Array | undefined): void {
+  #add(row: Key, kind: EventRowKind, value: Uint8Array | undefined): void {
     if (value === undefined || this.#entries.has(row)) return;
-    const { due, event } = decodeFailed(value);
+    const { due, event } = decodeFailedEvent(value);
     const key = this.limiter.keyOf(event);
     const partition = readKeyU16(row, GROUP_PREFIX_LENGTH);
     const offset = readLastOffset(row);

@@ -7,23 +7,23 @@ import type { Key } from "../../../base/key.ts";
 import { keyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { leftOutPrefix, prefixEnd, readLeftOutOffset } from "../topics/rows.ts";
+import { skippedEventsPrefix, prefixEnd, readSkippedEventOffset } from "../topics/rows.ts";
 
 const nothing = Buffer.alloc(1);
 
-export class LeftOut {
+export class SkippedEvents {
   readonly #prefix: Key;
   readonly #offsets = new Set<number>();
 
   constructor(topicId: number, groupId: number, partition: number) {
-    this.#prefix = leftOutPrefix(topicId, groupId, partition);
+    this.#prefix = skippedEventsPrefix(topicId, groupId, partition);
   }
 
   /** Reloads the offsets from the stored rows. */
   reset(view: ReadView): void {
     this.#offsets.clear();
     for (const [key] of view.range(this.#prefix, prefixEnd(this.#prefix))) {
-      this.#offsets.add(readLeftOutOffset(key));
+      this.#offsets.add(readSkippedEventOffset(key));
     }
   }
 

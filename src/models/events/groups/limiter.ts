@@ -9,20 +9,20 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Sleeper } from "../timing/alarm.ts";
 import { hashId1, hashId2 } from "../messages/event-list.ts";
-import { Gate, isStoredRate } from "./gate.ts";
+import { LimitGate, isStoredRate } from "./gate.ts";
 import { limitsPerKey } from "./group-limits.ts";
 import type { GroupLimits } from "./group-limits.ts";
-import type { Times } from "./rate-window.ts";
+import type { ClockReading } from "./rate-window.ts";
 import { prefixEnd } from "../topics/rows.ts";
 import { tagOf } from "../messages/tag-of.ts";
 
 /** The minimum number of per-key gates at which idle gates are swept. */
-const KEYS_AT_FIRST = 1024;
+const SWEEP_GATES_MIN = 1024;
 /** Longer tag values are shortened, because they become part of row keys. */
 const KEY_CHARACTERS_MAX = 100;
 
 export interface LimiterHooks {
-  time(): Times;
+  time(): ClockReading;
   /** Wakes the sleeper at a monotonic time. */
   wakeAt(sleeper: Sleeper, at: number): void;
   /** Returns whether events with this key are parked. */
@@ -35,15 +35,15 @@ export interface LimiterHooks {
   postponedUntil?(key: string): number | undefined;
 }
 
-export class Limiter {
+export class GroupLimiter {
   /** The keys with parked events that may have capacity again. The pump consumes this set. */
   readonly ready = new Set<string>();
   readonly #hooks: LimiterHooks;
-  readonly #whole: Gate;
+  readonly #whole: LimitGate;
   #limits: GroupLimits;
   #tag: Buffer | undefined;
-  readonly #gates = new Map<string, Gate>();
-  #gatesMax = KEYS_AT_FIRST;
+  readonly #gates = new Map<string, LimitGate>();
+  #gatesMax = SWEEP_GATES_MIN;
   /** The keys whose rows store() must write, or delete if their gates were swept. */
   readonly #unstored = new Set<string>();
   /**
@@ -55,7 +55,7 @@ export class Limiter {
   constructor(limits: GroupLimits, hooks: LimiterHooks) {
     this.#limits = limits;
     this.#hooks = hooks;
-    this.#whole = new Gate(limits, () => hooks.onOpen());
+    this.#whole = new LimitGate(limits, () => hooks.onOpen());
     this.#tag = tagBytes(limits);
   }
 
@@ -91,7 +91,7 @@ export class Limiter {
 
   /** Returns how many events the group may start now. If none may, onOpen() is called later. */
   room(): number {
-    if (this.#hooks.time().now >= this.#closedUntil) return this.#roomOf(this.#whole);
+    if (this.#hooks.time().now >= this.#closedUntil) return this.#capacityOf(this.#whole);
     this.#hooks.wakeAt(this.#whole, this.#closedUntil);
     return 0;
   }
@@ -111,7 +111,7 @@ export class Limiter {
    */
   admits(key: string | undefined): boolean {
     if (key === undefined || this.#tag === undefined) return true;
-    if (!this.#isPostponed(key) && this.#roomOf(this.#gate(key)) > 0) return true;
+    if (!this.#isPostponed(key) && this.#capacityOf(this.#gate(key)) > 0) return true;
     this.ready.delete(key);
     return false;
   }
@@ -212,7 +212,7 @@ export class Limiter {
     return true;
   }
 
-  #roomOf(gate: Gate): number {
+  #capacityOf(gate: LimitGate): number {
     const { now } = this.#hooks.time();
     const room = gate.room(now);
     const opensAt = room > 0 ? Number.POSITIVE_INFINITY : gate.opensAt(now);
@@ -220,11 +220,11 @@ export class Limiter {
     return room;
   }
 
-  #gate(key: string): Gate {
+  #gate(key: string): LimitGate {
     let gate = this.#gates.get(key);
     if (gate !== undefined) return gate;
     if (this.#gates.size >= this.#gatesMax) this.#sweep();
-    gate = new Gate(limitsPerKey(this.#limits), () => this.lookAgain(key));
+    gate = new LimitGate(limitsPerKey(this.#limits), () => this.lookAgain(key));
     this.#gates.set(key, gate);
     return gate;
   }
@@ -240,7 +240,7 @@ export class Limiter {
       this.#gates.delete(key);
       this.#changed(key);
     }
-    this.#gatesMax = Math.max(KEYS_AT_FIRST, 2 * this.#gates.size);
+    this.#gatesMax = Math.max(SWEEP_GATES_MIN, 2 * this.#gates.size);
   }
 }
 

@@ -6,6 +6,6 @@ import type { Random } from "../../../ports/random.ts";
 
 const NAME_BYTES = 15;
 
-export function newName(random: Random, kind: "subscription" | "ephemeral"): string {
+export function randomName(random: Random, kind: "subscription" | "ephemeral"): string {
   return `${kind}-${Buffer.from(random.bytes(NAME_BYTES)).toString("base64url")}`;
 }

@@ -8,17 +8,17 @@
 import { must } from "../../../base/assert.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { EventSource } from "../messages/stored-event.ts";
-import { PARKED_BYTES, PARKED_EVENTS } from "./draft.ts";
-import type { Selection } from "./draft.ts";
+import { PARK_BATCH_BYTES_MAX, PARK_BATCH_EVENTS_MAX } from "./draft.ts";
+import type { DeliverySelection } from "./draft.ts";
 import type { GroupPartition } from "./group-partition.ts";
 import type { TakenRetry, TakenSpan } from "./group.ts";
 import type { KeyOrder } from "./key-order.ts";
-import { precedes } from "./rank-heap.ts";
-import type { Rank } from "./rank-heap.ts";
+import { rankPrecedes } from "./rank-heap.ts";
+import type { EventRank } from "./rank-heap.ts";
 import { readRetry } from "./retry-queue.ts";
 import type { FailedEvent } from "./retry.ts";
 
-export interface OrderedSources {
+export interface OrderedDraftSources {
   readonly shard: Shard;
   readonly order: KeyOrder;
   /** `all` lists the group's partitions, and `own` the partitions that the member consumes. */
@@ -28,11 +28,11 @@ export interface OrderedSources {
   readonly now: number;
 }
 
-interface Queued extends Rank {
+interface Queued extends EventRank {
   readonly at: GroupPartition;
 }
 
-export class OrderedDraft implements Selection {
+export class OrderedDeliveryDraft implements DeliverySelection {
   readonly events: EventSource[] = [];
   readonly spans: TakenSpan[] = [];
   readonly retries: TakenRetry[] = [];
@@ -41,12 +41,12 @@ export class OrderedDraft implements Selection {
   attempt = 1;
   /** The partition to wait for, because it may have earlier events that are not queued yet. */
   awaited: GroupPartition | undefined;
-  readonly #sources: OrderedSources;
+  readonly #sources: OrderedDraftSources;
   /** The keys of the events that this draft will park, which `KeyOrder` does not know about yet. */
   readonly #parkedKeys = new Set<string | undefined>();
   #parkedBytes = 0;
 
-  constructor(sources: OrderedSources) {
+  constructor(sources: OrderedDraftSources) {
     this.#sources = sources;
   }
 
@@ -62,7 +62,7 @@ export class OrderedDraft implements Selection {
     const { all, own, now } = this.#sources;
     for (const at of own) this.#addRetries(at);
     const parked = this.#nextParked();
-    while (this.#hasRoom) {
+    while (this.#hasCapacity) {
       if (parked !== undefined && !this.#mayFollowQueued(parked.event)) {
         if (this.hasParked || !this.isEmpty) return;
         const retry = parked.at.parked.takeRow(parked.event.row);
@@ -77,9 +77,13 @@ export class OrderedDraft implements Selection {
     }
   }
 
-  get #hasRoom(): boolean {
+  get #hasCapacity(): boolean {
     const taken = this.spans.length + this.parked.spans.length + this.parked.retries.length;
-    return this.events.length === 0 && taken < PARKED_EVENTS && this.#parkedBytes < PARKED_BYTES;
+    return (
+      this.events.length === 0 &&
+      taken < PARK_BATCH_EVENTS_MAX &&
+      this.#parkedBytes < PARK_BATCH_BYTES_MAX
+    );
   }
 
   #nextParked() {
@@ -87,7 +91,7 @@ export class OrderedDraft implements Selection {
     for (const at of this.#sources.own) {
       const event = this.#sources.order.nextParked(at);
       if (event === undefined) continue;
-      if (next === undefined || precedes(event, next.event)) next = { at, event };
+      if (next === undefined || rankPrecedes(event, next.event)) next = { at, event };
     }
     return next;
   }
@@ -98,7 +102,7 @@ export class OrderedDraft implements Selection {
       const due = at.nextDue;
       if (due === Number.POSITIVE_INFINITY) continue;
       const queued = { at, due, partition: at.partition.number, offset: at.nextOffset };
-      if (next === undefined || precedes(queued, next)) next = queued;
+      if (next === undefined || rankPrecedes(queued, next)) next = queued;
     }
     return next;
   }
@@ -106,14 +110,14 @@ export class OrderedDraft implements Selection {
   /**
    * Returns whether an earlier event of the same key may be queued, for example after a restart.
    */
-  #mayFollowQueued(event: Rank): boolean {
+  #mayFollowQueued(event: EventRank): boolean {
     if (this.#sources.all.some((at) => at.hasQueuedGap || at.isBehind)) return true;
     const queued = this.#nextQueued();
-    return queued !== undefined && precedes(queued, event);
+    return queued !== undefined && rankPrecedes(queued, event);
   }
 
   #addRetries(at: GroupPartition): void {
-    while (this.#hasRoom) {
+    while (this.#hasCapacity) {
       const retry = at.retries.take();
       if (retry === undefined) return;
       const failed = readRetry(this.#sources.shard.tip, retry);
@@ -157,7 +161,7 @@ export class OrderedDraft implements Selection {
     return true;
   }
 
-  #admits(key: string | undefined, event: Rank): boolean {
+  #admits(key: string | undefined, event: EventRank): boolean {
     if (key === undefined) return true;
     return !this.#parkedKeys.has(key) && this.#sources.order.admits(key, event);
   }

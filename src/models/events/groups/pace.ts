@@ -19,7 +19,7 @@
  */
 
 /** The initial window of a consumer whose speed is not known yet. */
-export const EVENTS_AT_FIRST = 4;
+export const INITIAL_WINDOW_EVENTS = 4;
 /** How long events may wait in a consumer's buffer. It is enough to hide a network round trip. */
 const BUFFER_MS = 50;
 /** The throughput ratios that a larger and a smaller window must reach in order to be kept. */
@@ -36,7 +36,7 @@ const BATCH_MAX = 500;
 /** The initial batch size is the requested credits divided by this number. */
 const CREDITS_FOR_A_BATCH = 1000;
 
-export class Pace {
+export class AdaptiveWindow {
   readonly #windowMax: number;
   readonly #isBatchFixed: boolean;
   readonly #ackTimeoutMs: number;
@@ -70,7 +70,7 @@ export class Pace {
     const firstBatch = Math.floor(credits / CREDITS_FOR_A_BATCH);
     this.#batch = options.batch ?? Math.max(1, Math.min(firstBatch, BATCH_MAX));
     this.#ackTimeoutMs = options.ackTimeoutMs;
-    this.#window = this.#kept = Math.min(options.first ?? EVENTS_AT_FIRST, options.windowMax);
+    this.#window = this.#kept = Math.min(options.first ?? INITIAL_WINDOW_EVENTS, options.windowMax);
   }
 
   /** The number of events that the consumer may hold. */
@@ -103,7 +103,7 @@ export class Pace {
     const elapsedMs = Math.max(now - this.#since, 0.01);
     // Measure several windows, because handlers that start together also finish in bursts.
     if (elapsedMs > BUFFER_MS && this.#events < TRIAL_WINDOWS * this.#window) return;
-    this.#judge(elapsedMs, this.#events / elapsedMs);
+    this.#evaluate(elapsedMs, this.#events / elapsedMs);
     this.#since = now;
     this.#events = 0;
   }
@@ -130,7 +130,7 @@ export class Pace {
   }
 
   /** Evaluates a completed measurement, and starts, continues or reverts a trial. */
-  #judge(elapsedMs: number, rate: number): void {
+  #evaluate(elapsedMs: number, rate: number): void {
     if (elapsedMs <= BUFFER_MS) {
       this.#trial = undefined;
       this.#setWindow(this.#window * 2);

@@ -10,16 +10,16 @@ import type { Group, TakenRetry, TakenSpan } from "./group.ts";
 import { encodePosition } from "../topics/position.ts";
 import { readRetry } from "./retry-queue.ts";
 import type { FailedEvent } from "./retry.ts";
-import { encodeFailed } from "./retry.ts";
+import { encodeFailedEvent } from "./retry.ts";
 
 /** The events that were taken out of the queues in order to be parked. */
-export interface Parked {
+export interface EventsToPark {
   readonly spans: readonly TakenSpan[];
   readonly retries: readonly TakenRetry[];
 }
 
 /** Parks the events in one operation. If the write fails, requeues them and throws. */
-export function park(shard: Shard, group: Group, { spans, retries }: Parked): void {
+export function parkEvents(shard: Shard, group: Group, { spans, retries }: EventsToPark): void {
   const touched = new Set(spans.map(({ at }) => at));
   try {
     shard.run((tx) => {
@@ -61,7 +61,7 @@ function parkOne(
   const { at, offset, waiting } = event;
   const key = group.limiter?.keyOf(waiting.event) ?? "";
   const row: Key = at.parked.rowKey(key, offset);
-  tx.put(row, encodeFailed(waiting));
+  tx.put(row, encodeFailedEvent(waiting));
   tx.onApplied(() => {
     at.parked.added(row);
     group.limiter?.lookAgain(key);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import { ParkedQueue } from "./parked-queue.ts";
-import { encodeFailed } from "./retry.ts";
+import { encodeFailedEvent } from "./retry.ts";
 
 function newQueue() {
   const store = new RowStore();
@@ -12,7 +12,7 @@ function newQueue() {
     const row = queue.rowKey(key, offset);
     const event = Buffer.from(`${key}${offset}`);
     const waiting = { due: 1, createdAt: 1, deadAt: 0, failures: 0, error: "", event };
-    store.run((tx) => tx.put(row, encodeFailed(waiting)));
+    store.run((tx) => tx.put(row, encodeFailedEvent(waiting)));
     queue.added(row);
     return row;
   };

@@ -8,22 +8,22 @@ import type { Key } from "../../../base/key.ts";
 import { keyText, keyU48, readKeyText, readKeyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { OffsetMap } from "./offset-map.ts";
-import type { Retry, RetryOwner } from "./retry-queue.ts";
+import type { RetryRef, RetryRowQueue } from "./retry-queue.ts";
 import { parkedPrefix, prefixEnd } from "../topics/rows.ts";
-import type { Watched } from "./row-watcher.ts";
+import type { WatchedGroup } from "./row-watcher.ts";
 
-export class ParkedQueue implements RetryOwner {
+export class ParkedQueue implements RetryRowQueue {
   /** The group whose key order is notified of changes. The owning GroupPartition sets it. */
-  group: Watched = {};
+  group: WatchedGroup = {};
   readonly #prefix: Key;
   readonly #end: Key;
   /** The number of undelivered events for each key. */
   readonly #waiting = new Map<string, number>();
   #rows = 0;
   /** The parked events that are currently delivered, by row key. */
-  readonly #out = new Map<Key, Retry>();
+  readonly #out = new Map<Key, RetryRef>();
   /** The row key of each parked event, by offset. */
-  readonly #places = new OffsetMap<Key>();
+  readonly #rowsByOffset = new OffsetMap<Key>();
   /** The keys that may be below their limits, without duplicates. */
   readonly #ready = new Fifo<string>();
   readonly #readySet = new Set<string>();
@@ -76,7 +76,7 @@ export class ParkedQueue implements RetryOwner {
     this.group.order?.invalidate();
     this.#waiting.clear();
     this.#out.clear();
-    this.#places.clear();
+    this.#rowsByOffset.clear();
     this.#rows = 0;
     for (const [row] of view.range(this.#prefix, this.#end)) this.added(row);
   }
@@ -86,7 +86,7 @@ export class ParkedQueue implements RetryOwner {
   }
 
   /** Takes the key's oldest undelivered event. */
-  take(view: ReadView, key: string): Retry | undefined {
+  take(view: ReadView, key: string): RetryRef | undefined {
     if (!this.#waiting.has(key)) return undefined;
     const prefix = this.#prefix + keyText(key);
     for (const [row] of view.range(prefix, prefixEnd(prefix))) {
@@ -96,14 +96,14 @@ export class ParkedQueue implements RetryOwner {
   }
 
   find(offset: number): Key | undefined {
-    return this.#places.get(offset);
+    return this.#rowsByOffset.get(offset);
   }
 
   isOut(row: Key): boolean {
     return this.#out.has(row);
   }
 
-  pick(view: ReadView, offset: number): Retry | undefined {
+  pick(view: ReadView, offset: number): RetryRef | undefined {
     const row = this.find(offset);
     if (row === undefined || this.#out.has(row) || view.get(row) === undefined) return undefined;
     return this.takeRow(row);
@@ -121,39 +121,39 @@ export class ParkedQueue implements RetryOwner {
     // After a seek, an event may come both from its queue and as a redriven dead letter.
     if (this.find(offsetOf(row)) === row) return;
     this.#rows++;
-    this.#places.set(offsetOf(row), row);
+    this.#rowsByOffset.set(offsetOf(row), row);
     this.#count(row, 1);
     this.group.order?.added(row, "parked");
   }
 
-  giveBack(retry: Retry): void {
+  giveBack(retry: RetryRef): void {
     this.#out.delete(retry.key);
     this.#count(retry.key, 1);
     if (this.group.order === undefined) this.markReady(this.#keyOf(retry.key));
     this.group.order?.returned(retry.key);
   }
 
-  settled(retry: Retry): void {
+  settled(retry: RetryRef): void {
     this.#out.delete(retry.key);
-    this.#gone(retry.key);
+    this.#forgetRow(retry.key);
   }
 
   removed(row: Key): void {
     if (!this.#out.delete(row)) this.#count(row, -1);
-    this.#gone(row);
+    this.#forgetRow(row);
   }
 
   /** Marks a row's event as delivered. The row must exist and must not be delivered already. */
-  takeRow(row: Key): Retry {
+  takeRow(row: Key): RetryRef {
     const retry = { key: row, offset: offsetOf(row), owner: this };
     this.#out.set(row, retry);
     this.#count(row, -1);
     return retry;
   }
 
-  #gone(row: Key): void {
+  #forgetRow(row: Key): void {
     this.#rows--;
-    this.#places.delete(offsetOf(row));
+    this.#rowsByOffset.delete(offsetOf(row));
     this.group.order?.removed(row);
   }
 

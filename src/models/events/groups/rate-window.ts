@@ -14,7 +14,7 @@ const ENTRIES_MAX = 100;
 const ENTRY_BYTES = 10;
 
 /** One instant as both monotonic and wall-clock time, in ms. */
-export interface Times {
+export interface ClockReading {
   /** The monotonic time. */
   readonly now: number;
   readonly wall: number;
@@ -97,7 +97,7 @@ export class RateWindow {
     if (--last.count === 0) this.#entries.pop();
   }
 
-  encode(time: Times): Buffer {
+  encode(time: ClockReading): Buffer {
     const bytes = Buffer.alloc(ENTRY_BYTES * this.#entries.length);
     for (const [i, { end, count }] of this.#entries.entries()) {
       bytes.writeUIntLE(Math.ceil(time.wall + end - time.now), i * ENTRY_BYTES, 6);
@@ -109,7 +109,7 @@ export class RateWindow {
   /**
    * Loads the result of encode(). A time in the future, caused by a clock error, is treated as now.
    */
-  restore(value: Uint8Array, time: Times): void {
+  restore(value: Uint8Array, time: ClockReading): void {
     const bytes = Buffer.from(value.buffer, value.byteOffset, value.length);
     for (let at = 0; at + ENTRY_BYTES <= bytes.length; at += ENTRY_BYTES) {
       const count = bytes.readUInt32LE(at + 6);

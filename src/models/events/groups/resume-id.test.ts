@@ -3,20 +3,20 @@ import { test } from "node:test";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { decodeDeliveryId, encodeDeliveryId } from "./delivery-id.ts";
 import { decodeResumeId, encodeResumeId } from "./resume-id.ts";
-import type { ResumePlace } from "./resume-id.ts";
+import type { ResumePosition } from "./resume-id.ts";
 
 const key = Buffer.alloc(16, 7);
 /**
  * Returns a resume position in which the first partitions were sent up to these sequence numbers.
  */
-const sent = (sequences: readonly number[], offsetMin = 0): ResumePlace => {
+const sent = (sequences: readonly number[], offsetMin = 0): ResumePosition => {
   const partitions = sequences.map((sequence) => ({ sequence, offsetMin }));
   return { topicId: 5, firstPartition: 0, isOfKeys: false, partitions };
 };
 const place = sent([0]);
 
 test("a resume id can be decoded only with the key that signed it", () => {
-  const places: readonly ResumePlace[] = [
+  const places: readonly ResumePosition[] = [
     place,
     { ...place, topicId: 2 ** 32 - 2, firstPartition: 1023 },
     { ...sent([7, 8]), firstPartition: 3, isOfKeys: true },

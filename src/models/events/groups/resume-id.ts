@@ -28,7 +28,7 @@ export interface SentPlace {
   readonly offsetMin: number;
 }
 
-export interface ResumePlace {
+export interface ResumePosition {
   readonly topicId: number;
   readonly firstPartition: number;
   /** If true, the partitions are not consecutive: they share their keys and differ in priority. */
@@ -44,7 +44,7 @@ const WIDTH_BITS = 0x3f;
 const HAS_OFFSETS = 0x40;
 const IS_OF_KEYS = 0x80;
 
-export function encodeResumeId(key: Buffer, place: ResumePlace): string {
+export function encodeResumeId(key: Buffer, place: ResumePosition): string {
   const { partitions } = place;
   const sequences = partitions.map(({ sequence }) => sequence);
   const offsets = partitions.map(({ offsetMin }) => offsetMin);
@@ -69,7 +69,7 @@ export function encodeResumeId(key: Buffer, place: ResumePlace): string {
 }
 
 /** Decodes a resume id. Returns undefined unless it was signed with `key`. */
-export function decodeResumeId(key: Buffer, id: string): ResumePlace | undefined {
+export function decodeResumeId(key: Buffer, id: string): ResumePosition | undefined {
   const bytes = Buffer.from(id, "base64url");
   const end = bytes.length - SIP_HASH_BYTES;
   if (end < SEQUENCES_AT || bytes.toString("base64url") !== id) return undefined;
@@ -103,7 +103,7 @@ function bytesOf(value: number): number {
 /**
  * Merges the resume ids of two shards of a divided topic, taking each partition's later position.
  */
-export function joinResumeIds(key: Buffer, first: string, second: string): string {
+export function mergeResumeIds(key: Buffer, first: string, second: string): string {
   const one = decodeResumeId(key, first);
   const other = decodeResumeId(key, second);
   if (one === undefined || other === undefined) return second;

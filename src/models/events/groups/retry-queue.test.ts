@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { RowStore } from "../../../../test/support/row-store.ts";
 import type { Key } from "../../../base/key.ts";
 import { RetryQueue } from "./retry-queue.ts";
-import { encodeFailed } from "./retry.ts";
+import { encodeFailedEvent } from "./retry.ts";
 
 const hourMs = 3_600_000;
 
@@ -15,7 +15,7 @@ function newQueue() {
     const key = queue.keyAt(retryAt, offset);
     const event = Buffer.alloc(bytes);
     const failed = { due: 1, createdAt: 1, deadAt: 0, failures: 1, error: "", event };
-    store.run((tx) => tx.put(key, encodeFailed(failed)));
+    store.run((tx) => tx.put(key, encodeFailedEvent(failed)));
     queue.added(key);
     return key;
   };

@@ -5,10 +5,10 @@
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { OffsetMap } from "./offset-map.ts";
-import { decodeFailed } from "./retry.ts";
+import { decodeFailedEvent } from "./retry.ts";
 import type { FailedEvent } from "./retry.ts";
 import { prefixEnd, readRetryKey, retriesPrefix, retryKey } from "../topics/rows.ts";
-import type { Watched } from "./row-watcher.ts";
+import type { WatchedGroup } from "./row-watcher.ts";
 
 /**
  * The limits on the number and size of retries that are read ahead. Only their keys stay in memory.
@@ -19,44 +19,44 @@ const QUEUED_BYTES_MAX = 4 * 1024 * 1024;
 const CLOCK_STEP_MS = 1000;
 
 /** A reference to the row of a failed or parked event. */
-export interface Retry {
+export interface RetryRef {
   readonly key: Key;
   readonly offset: number;
-  readonly owner: RetryOwner;
+  readonly owner: RetryRowQueue;
 }
 
 /** Reads a retry's row. Returns undefined if the row no longer exists. */
-export function readRetry(view: ReadView, { key }: Retry): FailedEvent | undefined {
+export function readRetry(view: ReadView, { key }: RetryRef): FailedEvent | undefined {
   const value = view.get(key);
-  return value === undefined ? undefined : decodeFailed(value);
+  return value === undefined ? undefined : decodeFailedEvent(value);
 }
 
 /** The common interface of the retry queue and the parked queue of one group and partition. */
-export interface RetryOwner {
+export interface RetryRowQueue {
   /** Returns the row key of the event at `offset`, or undefined if it has no row. */
   find(offset: number): Key | undefined;
   /** Returns whether the row's event is currently delivered. */
   isOut(row: Key): boolean;
   /** Takes the event at `offset`. Returns undefined if it is not waiting here. */
-  pick(view: ReadView, offset: number): Retry | undefined;
+  pick(view: ReadView, offset: number): RetryRef | undefined;
   rows(view: ReadView): Iterable<{ readonly offset: number; readonly value: Uint8Array }>;
-  giveBack(retry: Retry): void;
+  giveBack(retry: RetryRef): void;
   /** Records that the row of a taken event was deleted, because the event was settled or parked. */
-  settled(retry: Retry): void;
+  settled(retry: RetryRef): void;
   /** Records that a row was deleted without being settled. Its event may still be in progress. */
   removed(row: Key): void;
 }
 
-export class RetryQueue implements RetryOwner {
+export class RetryQueue implements RetryRowQueue {
   /** The group whose key order is notified of changes. The owning GroupPartition sets it. */
-  group: Watched = {};
+  group: WatchedGroup = {};
   readonly #prefix: Key;
   readonly #end: Key;
-  readonly #queue: Retry[] = [];
+  readonly #queue: RetryRef[] = [];
   /** The key of the last row that was read. */
   #read: Key;
   /** The retries that were read and are not settled yet, by row key. */
-  readonly #held = new Map<Key, Retry>();
+  readonly #held = new Map<Key, RetryRef>();
   /** The time of each retry, by event offset. It is enough to reconstruct the row key. */
   readonly #times = new OffsetMap<number>();
   #rows = 0;
@@ -130,7 +130,7 @@ export class RetryQueue implements RetryOwner {
     return key;
   }
 
-  take(): Retry | undefined {
+  take(): RetryRef | undefined {
     const retry = this.#queue.shift();
     if (retry !== undefined) this.#out++;
     return retry;
@@ -154,7 +154,7 @@ export class RetryQueue implements RetryOwner {
   }
 
   /** Takes the retry of the event at `offset`, even if it is not due yet. */
-  pick(view: ReadView, offset: number): Retry | undefined {
+  pick(view: ReadView, offset: number): RetryRef | undefined {
     const key = this.find(offset);
     if (key === undefined || this.isOut(key)) return undefined;
     if (view.get(key) === undefined) return undefined;
@@ -165,7 +165,7 @@ export class RetryQueue implements RetryOwner {
     return retry;
   }
 
-  giveBack(retry: Retry): void {
+  giveBack(retry: RetryRef): void {
     this.#out--;
     if (retry.key <= this.#read) {
       this.#queue.unshift(retry);
@@ -176,7 +176,7 @@ export class RetryQueue implements RetryOwner {
     this.nextAt = Math.min(this.nextAt, readRetryKey(retry.key).retryAt);
   }
 
-  settled(retry: Retry): void {
+  settled(retry: RetryRef): void {
     this.group.order?.removed(retry.key);
     this.#held.delete(retry.key);
     if (this.find(retry.offset) === retry.key) this.#times.delete(retry.offset);
@@ -213,7 +213,7 @@ export class RetryQueue implements RetryOwner {
     return true;
   }
 
-  #hold(key: Key, offset: number): Retry {
+  #hold(key: Key, offset: number): RetryRef {
     const retry = { key, offset, owner: this };
     this.#held.set(key, retry);
     return retry;

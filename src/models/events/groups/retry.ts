@@ -33,7 +33,7 @@ export const ERROR_BYTES_MAX = 4096;
 export const STACK_BYTES_MAX = 8192;
 const ERROR_AT = 27;
 
-export function encodeFailed(failed: FailedEvent): Buffer {
+export function encodeFailedEvent(failed: FailedEvent): Buffer {
   const error = cutText(Buffer.from(failed.error, "utf8"), ERROR_BYTES_MAX);
   const text = failed.stack ? withStack(error, failed.stack) : error;
   const bytes = Buffer.allocUnsafe(ERROR_AT + text.length + failed.event.length);
@@ -53,7 +53,7 @@ function withStack(error: Buffer, stack: string): Buffer {
   return Buffer.concat([error, Buffer.of(0), cutText(Buffer.from(start), STACK_BYTES_MAX)]);
 }
 
-export function decodeFailed(value: Uint8Array): FailedEvent {
+export function decodeFailedEvent(value: Uint8Array): FailedEvent {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   const eventAt = ERROR_AT + bytes.readUInt32LE(23);
   const errorEnd = bytes[0] === 2 ? bytes.lastIndexOf(0, eventAt - 1) : eventAt;

@@ -4,11 +4,11 @@
  */
 import type { Key } from "../../../base/key.ts";
 
-export type RowKind = "retry" | "parked" | "dead";
+export type EventRowKind = "retry" | "parked" | "dead";
 
 export interface RowWatcher {
   /** Called after the row was written, which may not be durable yet. */
-  added(row: Key, kind: RowKind): void;
+  added(row: Key, kind: EventRowKind): void;
   removed(row: Key): void;
   /** Called when the row's event was requeued after it had been taken for a delivery. */
   returned(row: Key): void;
@@ -17,6 +17,6 @@ export interface RowWatcher {
 }
 
 /** The part of a group that its queues use. Only an ordered group has a watcher. */
-export interface Watched {
+export interface WatchedGroup {
   readonly order?: RowWatcher | undefined;
 }

@@ -13,7 +13,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
-import type { Gap } from "../topics/position.ts";
+import type { UnsettledGap } from "../topics/position.ts";
 
 type SpanState = "queued" | "out" | "settled";
 
@@ -165,8 +165,12 @@ export class SpanList {
    * Computes the position to store, including all spans marked as settled. It changes no state,
    * because the operation may be undone.
    */
-  position(): { readonly sequence: number; readonly offset: number; readonly gaps: Gap[] } {
-    const gaps: Gap[] = [];
+  position(): {
+    readonly sequence: number;
+    readonly offset: number;
+    readonly gaps: UnsettledGap[];
+  } {
+    const gaps: UnsettledGap[] = [];
     let sequence = this.#sequence;
     let offset = this.#offset;
     let left = this.#settledSpans;

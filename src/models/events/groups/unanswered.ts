@@ -3,7 +3,7 @@
  * fixed texts distinguish such dead letters from events that a consumer rejected. Only an
  * unanswered attempt can still be acknowledged late.
  */
-export const unanswered = {
+export const noResponseErrors = {
   gone: "Connection of the consumer ended before it answered",
   notBack: "Consumer did not come back",
   tooLate: (ackTimeoutMs: number): string => `${late} ${ackTimeoutMs} ms`,
@@ -12,8 +12,10 @@ export const unanswered = {
 const late = "Not acknowledged within";
 
 /** Returns whether the error means that the consumer never responded to the attempt. */
-export function isUnanswered(error: string): boolean {
-  return error === unanswered.gone || error === unanswered.notBack || error.startsWith(late);
+export function isNoResponseError(error: string): boolean {
+  return (
+    error === noResponseErrors.gone || error === noResponseErrors.notBack || error.startsWith(late)
+  );
 }
 
 /** The reason given when a delivery is revoked because its event was cancelled or rescheduled. */

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { NO_SEQUENCE } from "./delivery-id.ts";
-import { MARK_BYTES, decodeMark, encodeMark, workFate } from "./work-mark.ts";
+import { WORK_MARK_BYTES, decodeWorkMark, encodeWorkMark, workMarkState } from "./work-mark.ts";
 import type { WorkMark } from "./work-mark.ts";
 
 const first: WorkMark = {
@@ -13,7 +13,7 @@ const first: WorkMark = {
   offset: 6,
   attempt: 1,
   serial: 7,
-  fate: workFate.inWork,
+  fate: workMarkState.inWork,
   needs: 0,
   before: 0,
   beforeNeeds: 0,
@@ -27,35 +27,35 @@ const largest: WorkMark = {
   offset: 0xffffffffffff,
   attempt: 0xffffffff,
   serial: 0xffffffffffff,
-  fate: workFate.postponed,
+  fate: workMarkState.postponed,
   needs: 0xffffffffffff,
   before: 0xffffffffffff,
   beforeNeeds: 0xffffffffffff,
 };
 
 function encoded(mark: WorkMark): Buffer {
-  return Buffer.from(encodeMark(mark));
+  return Buffer.from(encodeWorkMark(mark));
 }
 
-test("decodeMark() reads what encodeMark() wrote", () => {
-  for (const mark of [first, largest]) assert.deepEqual(decodeMark(encoded(mark)), mark);
+test("decodeWorkMark() reads what encodeWorkMark() wrote", () => {
+  for (const mark of [first, largest]) assert.deepEqual(decodeWorkMark(encoded(mark)), mark);
 });
 
-test("decodeMark() finds no mark in zeros or in truncated bytes", () => {
-  assert.equal(decodeMark(Buffer.alloc(MARK_BYTES)), undefined);
-  assert.equal(decodeMark(encoded(first).subarray(0, MARK_BYTES - 1)), undefined);
-  assert.equal(decodeMark(Buffer.alloc(0)), undefined);
+test("decodeWorkMark() finds no mark in zeros or in truncated bytes", () => {
+  assert.equal(decodeWorkMark(Buffer.alloc(WORK_MARK_BYTES)), undefined);
+  assert.equal(decodeWorkMark(encoded(first).subarray(0, WORK_MARK_BYTES - 1)), undefined);
+  assert.equal(decodeWorkMark(Buffer.alloc(0)), undefined);
 });
 
-test("decodeMark() detects each flipped bit and each wrong word", () => {
+test("decodeWorkMark() detects each flipped bit and each wrong word", () => {
   for (const mark of [first, largest]) {
-    for (let bit = 0; bit < 8 * MARK_BYTES; bit++) {
+    for (let bit = 0; bit < 8 * WORK_MARK_BYTES; bit++) {
       const bytes = encoded(mark);
       bytes.writeUInt8(bytes.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
-      assert.equal(decodeMark(bytes), undefined, `bit ${bit}`);
+      assert.equal(decodeWorkMark(bytes), undefined, `bit ${bit}`);
     }
   }
-  for (let at = 0; at < MARK_BYTES; at += 4) {
-    assert.equal(decodeMark(encoded(first).fill("x", at, at + 4)), undefined, `word at ${at}`);
+  for (let at = 0; at < WORK_MARK_BYTES; at += 4) {
+    assert.equal(decodeWorkMark(encoded(first).fill("x", at, at + 4)), undefined, `word at ${at}`);
   }
 });

@@ -19,16 +19,16 @@
  *   52  6   index of the log record that this earlier acknowledgement depends on
  *   58  6   0
  */
-import type { DeliveryPlace } from "./delivery-id.ts";
+import type { DeliveryIdFields } from "./delivery-id.ts";
 
-export const MARK_BYTES = 64;
+export const WORK_MARK_BYTES = 64;
 
-export const workFate = { inWork: 0, acknowledged: 1, postponed: 2 } as const;
-export type WorkFate = (typeof workFate)[keyof typeof workFate];
+export const workMarkState = { inWork: 0, acknowledged: 1, postponed: 2 } as const;
+export type WorkMarkState = (typeof workMarkState)[keyof typeof workMarkState];
 
-export interface WorkMark extends DeliveryPlace {
+export interface WorkMark extends DeliveryIdFields {
   readonly attempt: number;
-  fate: WorkFate;
+  fate: WorkMarkState;
   needs: number;
   /** The serial number of the mark whose event the same handler acknowledged just before, or 0. */
   readonly before: number;
@@ -36,7 +36,7 @@ export interface WorkMark extends DeliveryPlace {
 }
 
 /** A mark that this process wrote, with its in-memory state. See in-work.ts. */
-export interface PlacedMark extends WorkMark {
+export interface ActiveWorkMark extends WorkMark {
   /** The index of the mark's slot in the file. */
   readonly place: number;
   /** The value of Shard.written when the handler started the event. */
@@ -46,13 +46,13 @@ export interface PlacedMark extends WorkMark {
 }
 
 /** A shared scratch buffer. Writing words takes 20 ns per mark; Buffer's methods take 400 ns. */
-const words = new Int32Array(MARK_BYTES / 4);
+const words = new Int32Array(WORK_MARK_BYTES / 4);
 const bytes = Buffer.from(words.buffer);
 const U32 = 2 ** 32;
 const U16 = 2 ** 16;
 
 /** Encodes the mark. The returned buffer is valid until the next call. */
-export function encodeMark(mark: WorkMark): Buffer {
+export function encodeWorkMark(mark: WorkMark): Buffer {
   words[1] = mark.topicId;
   words[2] = mark.groupId;
   words[3] = (mark.moves & 0xffff) | (mark.partition << 16);
@@ -68,15 +68,15 @@ export function encodeMark(mark: WorkMark): Buffer {
   words[13] = mark.beforeNeeds;
   words[14] = Math.floor(mark.beforeNeeds / U32);
   words[15] = 0;
-  words[0] = checkOfWords();
+  words[0] = checksumOfWords();
   return bytes;
 }
 
 /** Decodes the mark at the start of `from`. Returns undefined if it is absent or damaged. */
-export function decodeMark(from: Uint8Array): WorkMark | undefined {
-  if (from.length < MARK_BYTES) return undefined;
-  bytes.set(from.subarray(0, MARK_BYTES));
-  if (words[0] !== checkOfWords()) return undefined;
+export function decodeWorkMark(from: Uint8Array): WorkMark | undefined {
+  if (from.length < WORK_MARK_BYTES) return undefined;
+  bytes.set(from.subarray(0, WORK_MARK_BYTES));
+  if (words[0] !== checksumOfWords()) return undefined;
   return {
     topicId: word(1),
     groupId: word(2),
@@ -86,7 +86,7 @@ export function decodeMark(from: Uint8Array): WorkMark | undefined {
     offset: (word(5) >>> 16) + word(6) * U16,
     attempt: word(7),
     serial: word(8) + (word(9) % U16) * U32,
-    fate: (word(9) >>> 16) as WorkFate,
+    fate: (word(9) >>> 16) as WorkMarkState,
     needs: word(10) + (word(11) % U16) * U32,
     before: (word(11) >>> 16) + word(12) * U16,
     beforeNeeds: word(13) + word(14) * U32,
@@ -102,7 +102,7 @@ function word(at: number): number {
  * Computes the checksum: FNV-1a over words instead of bytes. Each step is one-to-one, so damage
  * within a single word is always detected. An all-zero slot does not have the checksum 0.
  */
-function checkOfWords(): number {
+function checksumOfWords(): number {
   let hash = 0x811c9dc5 | 0;
   for (let at = 1; at < words.length; at++) {
     hash = Math.imul(hash ^ (words[at] as number), 0x01000193);

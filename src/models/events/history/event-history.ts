@@ -6,9 +6,9 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Delivery, TakenSpan } from "../groups/group.ts";
-import { idOf } from "../messages/stored-event.ts";
-import type { AttemptNote, Noted, Notes } from "../topics/note.ts";
-import { NoteRows } from "./note-rows.ts";
+import { eventIdOf } from "../messages/stored-event.ts";
+import type { AttemptNote, EventWithNote, HistoryRecorder } from "../topics/note.ts";
+import { HistoryRows } from "./note-rows.ts";
 import { RecentAcks } from "./recent-acks.ts";
 import { TopicWatchers } from "./topic-watchers.ts";
 
@@ -17,8 +17,8 @@ const WINDOW_NOTES_MAX = 1000;
 const WINDOW_MS = 200;
 const ERROR_CHARACTERS_MAX = 300;
 
-export class EventHistory implements Notes {
-  readonly rows = new NoteRows();
+export class EventHistory implements HistoryRecorder {
+  readonly rows = new HistoryRows();
   readonly recentAcks = new RecentAcks();
   readonly watchers: TopicWatchers;
   readonly #shard: Shard;
@@ -34,11 +34,11 @@ export class EventHistory implements Notes {
     this.watchers = new TopicWatchers(shard, clock);
   }
 
-  note(tx: Transaction, { topic, event, note }: Noted): void {
-    const isKept = this.#shard.cause === undefined && this.#hasRoom();
+  note(tx: Transaction, { topic, event, note }: EventWithNote): void {
+    const isKept = this.#shard.cause === undefined && this.#takeNoteBudget();
     const isWatched = this.watchers.has(topic);
     if (!isKept && !isWatched) return;
-    const id = idOf(event);
+    const id = eventIdOf(event);
     const error = "error" in note ? note.error?.slice(0, ERROR_CHARACTERS_MAX) : undefined;
     const brief = error === undefined ? note : { ...note, error: error.toWellFormed() };
     if (isKept) {
@@ -83,7 +83,7 @@ export class EventHistory implements Notes {
     return startedAt === undefined ? undefined : wallTimeOf(startedAt, clock);
   }
 
-  #hasRoom(): boolean {
+  #takeNoteBudget(): boolean {
     const now = this.#clock.monotonic();
     if (now >= this.#window.from + WINDOW_MS) this.#window = { from: now, notes: 0 };
     return this.#window.notes++ < WINDOW_NOTES_MAX;

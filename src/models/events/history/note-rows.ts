@@ -11,7 +11,7 @@ import { keyText, keyU16, keyU48, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { jsonValue, notesPrefix, prefixEnd, readJson } from "../topics/rows.ts";
-import type { Note, TimedNote } from "../topics/note.ts";
+import type { HistoryNote, TimedHistoryNote } from "../topics/note.ts";
 
 const DAY_MS = 86_400_000;
 /** A generation is deleted this long after its first note, when its last note is a week old. */
@@ -22,21 +22,25 @@ const GENERATIONS_MAX = 8;
 const ID_KEY_LENGTH_MAX = 1024;
 
 /** The state of a topic's newest generation. After a restart, its notes are counted from 0. */
-interface Newest {
+interface NewestGeneration {
   readonly begunAt: number;
   notes: number;
 }
 
-interface OfTopic {
+interface TopicIdentity {
   readonly id: number;
 }
 
-export class NoteRows {
-  readonly #newest = new WeakMap<OfTopic, Newest>();
+export class HistoryRows {
+  readonly #newest = new WeakMap<TopicIdentity, NewestGeneration>();
   /** The last note's time and counter. The counter orders the notes within one millisecond. */
   #last = { time: 0, number: 0 };
 
-  put(tx: Transaction, topic: OfTopic, { id, note }: { id: string; note: Note }): void {
+  put(
+    tx: Transaction,
+    topic: TopicIdentity,
+    { id, note }: { id: string; note: HistoryNote },
+  ): void {
     const idKey = keyText(id);
     if (idKey.length > ID_KEY_LENGTH_MAX) return;
     const newest = this.#generation(tx, topic);
@@ -49,13 +53,17 @@ export class NoteRows {
   }
 
   /** Returns up to `limit` of the newest notes about the id, oldest first. */
-  read(view: ReadView, topic: OfTopic, { id, limit }: { id: string; limit: number }): TimedNote[] {
-    const notes: TimedNote[] = [];
+  read(
+    view: ReadView,
+    topic: TopicIdentity,
+    { id, limit }: { id: string; limit: number },
+  ): TimedHistoryNote[] {
+    const notes: TimedHistoryNote[] = [];
     for (const begunAt of generationsOf(view, topic).toReversed()) {
       const prefix = notesPrefix(topic.id) + keyU48(begunAt) + keyText(id);
       const newest = { reverse: true, limit: limit - notes.length };
       for (const [key, value] of view.range(prefix, prefixEnd(prefix), newest)) {
-        notes.push({ time: readKeyU48(key, prefix.length), ...readJson<Note>(value) });
+        notes.push({ time: readKeyU48(key, prefix.length), ...readJson<HistoryNote>(value) });
       }
       if (notes.length >= limit) break;
     }
@@ -63,17 +71,17 @@ export class NoteRows {
   }
 
   /** Returns when the topic's oldest generation expires, or Infinity if it has none. */
-  expiresAt(view: ReadView, topic: OfTopic): number {
+  expiresAt(view: ReadView, topic: TopicIdentity): number {
     const oldest = generationFrom(view, topic, 0);
     return oldest === undefined ? Number.POSITIVE_INFINITY : oldest + GENERATION_KEPT_MS;
   }
 
   /** Deletes the generations that have expired at `now`. */
-  expire(tx: Transaction, topic: OfTopic, now: number): void {
+  expire(tx: Transaction, topic: TopicIdentity, now: number): void {
     deleteBefore(tx, topic, Math.max(0, now - GENERATION_KEPT_MS + 1));
   }
 
-  #generation(tx: Transaction, topic: OfTopic): Newest {
+  #generation(tx: Transaction, topic: TopicIdentity): NewestGeneration {
     let newest = this.#newest.get(topic);
     if (newest === undefined) {
       newest = { begunAt: generationsOf(tx, topic).at(-1) ?? tx.now, notes: 0 };
@@ -90,13 +98,13 @@ export class NoteRows {
   }
 }
 
-function deleteBefore(tx: Transaction, topic: OfTopic, begunAt: number): void {
+function deleteBefore(tx: Transaction, topic: TopicIdentity, begunAt: number): void {
   const prefix: Key = notesPrefix(topic.id);
   tx.deleteRange(prefix, prefix + keyU48(begunAt));
 }
 
 /** Returns the start times of the topic's generations, oldest first. */
-function generationsOf(view: ReadView, topic: OfTopic): number[] {
+function generationsOf(view: ReadView, topic: TopicIdentity): number[] {
   const all: number[] = [];
   for (let at = generationFrom(view, topic, 0); at !== undefined;) {
     all.push(at);
@@ -105,7 +113,7 @@ function generationsOf(view: ReadView, topic: OfTopic): number[] {
   return all;
 }
 
-function generationFrom(view: ReadView, topic: OfTopic, time: number): number | undefined {
+function generationFrom(view: ReadView, topic: TopicIdentity, time: number): number | undefined {
   const prefix = notesPrefix(topic.id);
   const [row] = view.range(prefix + keyU48(time), prefixEnd(prefix), { limit: 1 });
   return row && readKeyU48(row[0], prefix.length);

@@ -3,7 +3,7 @@
  * events end this way, and a history row for each would cost more than its delivery.
  */
 import type { Group } from "../groups/group.ts";
-import type { TimedNote } from "../topics/note.ts";
+import type { TimedHistoryNote } from "../topics/note.ts";
 
 /** The capacity of the ring buffer, in spans of events. */
 const RING_SPANS = 65_536;
@@ -42,7 +42,7 @@ export class RecentAcks {
   }
 
   /** Returns the group's latest acknowledgement of the event, if it is still in the buffer. */
-  find(group: Group, event: { partition: number; offset: number }): TimedNote | undefined {
+  find(group: Group, event: { partition: number; offset: number }): TimedHistoryNote | undefined {
     const numbers = this.#numbers;
     if (numbers === undefined) return undefined;
     const oldest = Math.max(0, this.#count - RING_SPANS);

@@ -5,29 +5,29 @@
  */
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { idOf } from "../messages/stored-event.ts";
+import { eventIdOf } from "../messages/stored-event.ts";
 import type { Block } from "../topics/block.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition, PartitionOwner } from "../topics/partition.ts";
-import type { TimedNote } from "../topics/note.ts";
+import type { TimedHistoryNote } from "../topics/note.ts";
 
 /** The maximum number of notices per second for one topic. */
 const SECOND_NOTICES_MAX = 500;
 
-type Happening = TimedNote | { readonly kind: "fired"; readonly time: number };
+type Happening = TimedHistoryNote | { readonly kind: "fired"; readonly time: number };
 
 /** A notification about one event. `skipped` is the number of notices dropped just before it. */
-export type Notice = Happening & { readonly id: string; readonly skipped?: number };
+export type WatchNotice = Happening & { readonly id: string; readonly skipped?: number };
 
-export interface Watcher {
+export interface EventWatcher {
   /** Receives a notice. It must not throw. */
-  notice(notice: Notice): void;
+  notice(notice: WatchNotice): void;
   /** Called when the topic is deleted or the database closes. */
   ended(): void;
 }
 
-interface Watched {
-  readonly watchers: Set<Watcher>;
+interface WatchedTopic {
+  readonly watchers: Set<EventWatcher>;
   /** The monotonic time at which the current one-second sampling window began. */
   secondFrom: number;
   told: number;
@@ -37,7 +37,7 @@ interface Watched {
 export class TopicWatchers {
   readonly #shard: Shard;
   readonly #clock: Clock;
-  readonly #topics = new Map<PartitionOwner, Watched>();
+  readonly #topics = new Map<PartitionOwner, WatchedTopic>();
 
   constructor(shard: Shard, clock: Clock) {
     this.#shard = shard;
@@ -49,8 +49,8 @@ export class TopicWatchers {
   }
 
   /** Adds a watcher, and returns a function that removes it. */
-  add(topic: PartitionOwner, watcher: Watcher): () => void {
-    const fresh = { watchers: new Set<Watcher>(), secondFrom: 0, told: 0, skipped: 0 };
+  add(topic: PartitionOwner, watcher: EventWatcher): () => void {
+    const fresh = { watchers: new Set<EventWatcher>(), secondFrom: 0, told: 0, skipped: 0 };
     const watched = this.#topics.get(topic) ?? fresh;
     this.#topics.set(topic, watched);
     watched.watchers.add(watcher);
@@ -72,7 +72,7 @@ export class TopicWatchers {
     }
   }
 
-  tell(topic: PartitionOwner, notice: Notice): void {
+  tell(topic: PartitionOwner, notice: WatchNotice): void {
     const watched = this.#topics.get(topic);
     if (watched !== undefined && this.#take(watched, 1) === 1) send(watched, notice);
   }
@@ -100,7 +100,7 @@ export class TopicWatchers {
           block = findBlock(this.#shard.tip, partition, at);
         }
         if (block === undefined || block.isGone(at - block.firstOffset)) continue;
-        ids.push(idOf(block.event(at - block.firstOffset)));
+        ids.push(eventIdOf(block.event(at - block.firstOffset)));
       }
     } catch {
       // Ignore a damaged row: the delivery path reports it, and a watcher must not disturb that
@@ -110,7 +110,7 @@ export class TopicWatchers {
   }
 
   /** Returns how many of `count` notices may be sent now, and counts the rest as skipped. */
-  #take(watched: Watched, count: number): number {
+  #take(watched: WatchedTopic, count: number): number {
     const now = this.#clock.monotonic();
     if (now >= watched.secondFrom + 1000) {
       watched.secondFrom = now;
@@ -123,7 +123,7 @@ export class TopicWatchers {
   }
 }
 
-function send(watched: Watched, notice: Notice): void {
+function send(watched: WatchedTopic, notice: WatchNotice): void {
   const { skipped } = watched;
   watched.skipped = 0;
   const told = skipped === 0 ? notice : { ...notice, skipped };

@@ -8,7 +8,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { numberText } from "../../../base/number-text.ts";
 import { checkWellFormed } from "../../../base/well-formed.ts";
 import { PRIORITY_MAX } from "./event-error.ts";
-import { checkNames } from "./event-names.ts";
+import { checkEventFieldNames } from "./event-names.ts";
 
 /** An event as a caller gives it; see engine/events/events-api.ts for the meaning of the fields. */
 export interface EventFields {
@@ -23,7 +23,7 @@ export interface EventFields {
 }
 
 /** An event that is due after a delay of `in` ms, or immediately if `in` is omitted. */
-export interface DelayedFields extends Omit<EventFields, "at" | "in"> {
+export interface DelayedEventFields extends Omit<EventFields, "at" | "in"> {
   readonly in?: number | undefined;
   readonly at?: undefined;
 }
@@ -169,7 +169,10 @@ export class EventEncoder {
 /**
  * Returns the event with an absolute `at`, computed from its delay and `now` (Unix ms) if needed.
  */
-export function timedEvent(event: EventFields | DelayedFields, now: number): EventFields {
+export function withAbsoluteTime(
+  event: EventFields | DelayedEventFields,
+  now: number,
+): EventFields {
   // JavaScript callers may pass anything. add() reports values that are not objects.
   if (typeof event !== "object" || event === null) return event;
   if (event.in === undefined && event.at !== undefined) return event;
@@ -197,7 +200,7 @@ function checkTypes(event: EventFields): void {
   if (typeof event !== "object" || event === null) {
     throw new CronosError("INVALID_ARGUMENT", `Event must be an object: got ${String(event)}`);
   }
-  checkNames(event);
+  checkEventFieldNames(event);
   const { id, topic, at, payload, priority } = event;
   if (typeof id !== "string") refuse("id", "a string", id);
   if (typeof topic !== "string") refuse("topic", "a string", topic);

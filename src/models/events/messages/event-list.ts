@@ -14,8 +14,8 @@
  */
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { keyU48Max } from "../../../base/key.ts";
-import { EventEncoder, timedEvent } from "./event-encoder.ts";
-import type { DelayedFields, EventFields } from "./event-encoder.ts";
+import { EventEncoder, withAbsoluteTime } from "./event-encoder.ts";
+import type { DelayedEventFields, EventFields } from "./event-encoder.ts";
 import {
   ID_CHARACTERS_MAX,
   META_BYTES_MAX,
@@ -26,7 +26,7 @@ import {
   eventErrorCode,
   eventErrorMessage,
 } from "./event-error.ts";
-import { eventRefusal } from "./event-refusal.ts";
+import { invalidEventError } from "./event-refusal.ts";
 import { FieldReader } from "./field-reader.ts";
 import { looksLikeSeconds } from "./time-in-seconds.ts";
 
@@ -122,7 +122,7 @@ export class EventList {
    * Fills the list from objects. An invalid event only gets an error number. If `now` (Unix ms) is
    * given, a schedule time that looks like seconds is an error too.
    */
-  encodeAll(events: readonly (EventFields | DelayedFields)[], now = 0): void {
+  encodeAll(events: readonly (EventFields | DelayedEventFields)[], now = 0): void {
     if (!Array.isArray(events)) {
       const text = `Events must be an array: got ${String(events)}`;
       throw new CronosError("INVALID_ARGUMENT", text);
@@ -132,7 +132,7 @@ export class EventList {
     for (const event of events) {
       const start = this.#encoder.length;
       try {
-        this.#encoder.add(timedEvent(event, now));
+        this.#encoder.add(withAbsoluteTime(event, now));
       } catch (thrown) {
         this.#encoder.length = start;
         this.#setMalformed(this.#add(start, start), thrown);
@@ -147,16 +147,19 @@ export class EventList {
    * Returns the error for event `i`. If its object is passed, the error uses that object's field
    * names.
    */
-  refusal(i: number, event?: EventFields | DelayedFields): CronosError {
+  refusal(i: number, event?: EventFields | DelayedEventFields): CronosError {
     const malformed = this.#malformed.get(i);
     if (malformed !== undefined) return malformed;
     const error = this.error[i] as number;
-    if (event !== undefined) return eventRefusal(error, event);
+    if (event !== undefined) return invalidEventError(error, event);
     return new CronosError(eventErrorCode(error), eventErrorMessage(error));
   }
 
   /** Returns the code and message of refusal(), avoiding a costly Error object where possible. */
-  describe(i: number, event?: EventFields | DelayedFields): Pick<CronosError, "code" | "message"> {
+  describe(
+    i: number,
+    event?: EventFields | DelayedEventFields,
+  ): Pick<CronosError, "code" | "message"> {
     const error = this.error[i] as number;
     if (event !== undefined || this.#malformed.has(i)) return this.refusal(i, event);
     return { code: eventErrorCode(error), message: eventErrorMessage(error) };

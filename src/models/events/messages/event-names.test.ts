@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { checkNames } from "./event-names.ts";
+import { checkEventFieldNames } from "./event-names.ts";
 
 const refused: readonly (readonly [fields: object, message: RegExp])[] = [
   [{ in: 0, delayMs: 60_000 }, /^Invalid event\.delayMs 60000: .*; did you mean in\?$/],
@@ -17,18 +17,18 @@ const refused: readonly (readonly [fields: object, message: RegExp])[] = [
   [{ allowDuplicate: true }, /it is an option/],
 ];
 
-test("checkNames() rejects the field names of other queues, and suggests the correct name", () => {
+test("checkEventFieldNames() rejects the field names of other queues, and suggests the correct name", () => {
   // Check twice, because accepted names are cached.
   for (const [fields, message] of [...refused, ...refused]) {
-    assert.throws(() => checkNames(fields), { code: "INVALID_ARGUMENT", message });
+    assert.throws(() => checkEventFieldNames(fields), { code: "INVALID_ARGUMENT", message });
   }
 });
 
-test("checkNames() accepts an application's extra fields, and dead letters", () => {
+test("checkEventFieldNames() accepts an application's extra fields, and dead letters", () => {
   const accepted: readonly object[] = [
     { customer: "ann", total: 5, tags: [] },
     { delay: undefined, replace: false, allowDuplicate: "x" },
     { attempts: 3, lastError: "x", deadAt: 5, group: "g" },
   ];
-  for (const fields of accepted) checkNames(fields);
+  for (const fields of accepted) checkEventFieldNames(fields);
 });

@@ -27,14 +27,14 @@ const known: ReadonlySet<string> = new Set([
 ]);
 
 const oneOf = `one of ${names.join(", ")}`;
-const ofTopic =
+const topicSettingHint =
   "no such field; attempts belong to the topic: configureTopic(topic, { maxAttempts })";
-const ofOptions = (name: string): string => {
+const publishOptionHint = (name: string): string => {
   return `no such field; it is an option: publish(event, { ${name}: true })`;
 };
 
 /** The hints for field names that other queues use, keyed in lower case and without "_". */
-const ofOtherQueues: ReadonlyMap<string, string> = new Map([
+const otherQueueHints: ReadonlyMap<string, string> = new Map([
   ...["delay", "delayms", "runin"].map((name) => [name, `${oneOf}; did you mean in?`] as const),
   ...["runat", "scheduledat", "scheduledfor", "startafter"].map((name) => {
     return [name, `${oneOf}; did you mean at?`] as const;
@@ -42,7 +42,7 @@ const ofOtherQueues: ReadonlyMap<string, string> = new Map([
   ["prio", `${oneOf}; did you mean priority?`],
   ["metadata", `${oneOf}; did you mean meta?`],
   ...["attempts", "maxattempts", "retries", "maxretries", "retrylimit"].map((name) => {
-    return [name, ofTopic] as const;
+    return [name, topicSettingHint] as const;
   }),
 ]);
 
@@ -54,7 +54,7 @@ const harmless = new Set<string>();
 const HARMLESS_MAX = 1000;
 
 /** Throws INVALID_ARGUMENT if the event has a field that looks like a mistake for a known field. */
-export function checkNames(event: object): void {
+export function checkEventFieldNames(event: object): void {
   for (const name in event) {
     if (!known.has(name) && !harmless.has(name)) checkUnknown(event, name);
   }
@@ -65,12 +65,12 @@ function checkUnknown(event: object, name: string): void {
   // Treat undefined and inherited fields as absent.
   if (value === undefined || !Object.hasOwn(event, name)) return;
   if (options.has(name)) {
-    if (value === true) throw invalidArgument(`event.${name}`, value, ofOptions(name));
+    if (value === true) throw invalidArgument(`event.${name}`, value, publishOptionHint(name));
     return;
   }
   // A republished dead letter legitimately has an `attempts` field.
   if (name === "attempts" && "deadAt" in event) return;
-  const expected = ofOtherQueues.get(name.toLowerCase().replaceAll("_", ""));
+  const expected = otherQueueHints.get(name.toLowerCase().replaceAll("_", ""));
   if (expected !== undefined) throw invalidArgument(`event.${name}`, value, expected);
   if (slipFor(name, names) !== undefined) {
     throw invalidArgument(`event.${name}`, value, oneOfNames(name, names));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { eventError } from "./event-error.ts";
-import { eventRefusal } from "./event-refusal.ts";
+import { invalidEventError } from "./event-refusal.ts";
 
 const event = { topic: "t", id: "é".repeat(129), at: 0, payload: "", meta: { a: "é", b: "" } };
 
@@ -16,8 +16,8 @@ const cases: readonly (readonly [error: number, words: string])[] = [
   ],
 ];
 
-test("eventRefusal() names the field as the object does, its value and what was expected", () => {
-  for (const [error, words] of cases) assert.equal(eventRefusal(error, event).message, words);
-  const { details } = eventRefusal(eventError.atMissing, event);
+test("invalidEventError() names the field as the object does, its value and what was expected", () => {
+  for (const [error, words] of cases) assert.equal(invalidEventError(error, event).message, words);
+  const { details } = invalidEventError(eventError.atMissing, event);
   assert.deepEqual(details, { field: "at", value: 0, expected: "Unix milliseconds, 1 or more" });
 });

@@ -4,7 +4,7 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import { textOfNumber } from "../../../base/number-text.ts";
-import type { DelayedFields, EventFields } from "./event-encoder.ts";
+import type { DelayedEventFields, EventFields } from "./event-encoder.ts";
 import {
   ID_CHARACTERS_MAX,
   META_BYTES_MAX,
@@ -22,7 +22,7 @@ interface Rule {
   readonly verb: "be" | "have";
   readonly expected: string;
   /** Returns the offending value or size, for the error message. */
-  got(event: EventFields | DelayedFields): number;
+  got(event: EventFields | DelayedEventFields): number;
 }
 
 const idLength: Rule = {
@@ -98,7 +98,10 @@ const limits: ReadonlySet<number> = new Set([
 ]);
 
 /** Returns the error that corresponds to the error number of an event with well-typed fields. */
-export function eventRefusal(error: number, event: EventFields | DelayedFields): CronosError {
+export function invalidEventError(
+  error: number,
+  event: EventFields | DelayedEventFields,
+): CronosError {
   const code = eventErrorCode(error);
   const rule = rules[error];
   if (rule === undefined) return new CronosError(code, eventErrorMessage(error));

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { backoffOf, parseRetry } from "./retry-policy.ts";
+import { backoffOf, parseRetryPolicy } from "./retry-policy.ts";
 import type { Retry } from "./retry-policy.ts";
 
 const half = { next: () => 0.5 };
@@ -21,13 +21,17 @@ test("backoffOf() doubles or follows a list, up to the maximum", () => {
   }
 });
 
-test("parseRetry() never returns a policy with an invalid delay", () => {
+test("parseRetryPolicy() never returns a policy with an invalid delay", () => {
   const names = fc.constantFrom("attempts", "backoffMs", "maxBackoffMs", "jitter", "__proto__");
   const values = fc.oneof(fc.jsonValue(), fc.integer(), fc.array(fc.nat()), fc.double());
   const policies = fc.dictionary(names, values).map((each) => JSON.stringify(each));
   fc.assert(
     fc.property(fc.oneof(fc.string(), fc.json(), policies), fc.nat(), (text, n) => {
-      const ms = backoffOf(parseRetry(text) ?? {}, { failures: n + 1, defaultMs: 1000 }, half);
+      const ms = backoffOf(
+        parseRetryPolicy(text) ?? {},
+        { failures: n + 1, defaultMs: 1000 },
+        half,
+      );
       return Number.isInteger(ms) && ms >= 0 && ms <= 2 ** 40;
     }),
   );

@@ -50,7 +50,7 @@ const rules = new Map<string, readonly [string, (value: unknown) => boolean]>([
 ]);
 
 /** Returns an error if the value is not a valid retry policy, and undefined otherwise. */
-export function retryError(policy: unknown, field: string): CronosError | undefined {
+export function retryPolicyError(policy: unknown, field: string): CronosError | undefined {
   if (typeof policy !== "object" || policy === null || Array.isArray(policy)) {
     return invalidArgument(field, policy, `an object with ${[...rules.keys()].join(", ")}`);
   }
@@ -69,12 +69,12 @@ let last: { readonly text: string; readonly policy: Retry | undefined } | undefi
  * Parses a policy. Returns undefined if it is invalid, since earlier releases accepted any tag
  * value.
  */
-export function parseRetry(text: string | undefined): Retry | undefined {
+export function parseRetryPolicy(text: string | undefined): Retry | undefined {
   if (text === undefined) return undefined;
   if (last?.text === text) return last.policy;
   try {
     const policy: unknown = JSON.parse(text);
-    last = { text, policy: retryError(policy, RETRY_TAG) ? undefined : (policy as Retry) };
+    last = { text, policy: retryPolicyError(policy, RETRY_TAG) ? undefined : (policy as Retry) };
   } catch {
     last = { text, policy: undefined };
   }
@@ -82,8 +82,8 @@ export function parseRetry(text: string | undefined): Retry | undefined {
 }
 
 /** Returns the retry policy of an encoded event, if it has one. */
-export function retryOfEvent(event: Uint8Array): Retry | undefined {
-  return parseRetry(tagOf(event, retryTagBytes));
+export function retryPolicyOfEvent(event: Uint8Array): Retry | undefined {
+  return parseRetryPolicy(tagOf(event, retryTagBytes));
 }
 
 /** Returns the delay before the next attempt, after the given number of failures. */

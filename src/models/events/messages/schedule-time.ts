@@ -42,4 +42,4 @@ export function withScheduleTime(event: Uint8Array, at: number): Buffer {
  * its batch: the last day of the year 9999. As a pending event it takes no memory, and can be
  * found, cancelled and moved like any other.
  */
-export const HELD_AT = Date.UTC(9999, 11, 31);
+export const HELD_EVENT_DUE_TIME = Date.UTC(9999, 11, 31);

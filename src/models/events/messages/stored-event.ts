@@ -60,7 +60,7 @@ export function decodeEvent(source: EventSource): DecodedEvent {
 }
 
 /** Returns the byte range of the id in an Event message. */
-export function findId(
+export function findIdRange(
   bytes: Uint8Array,
   start: number,
   end: number,
@@ -77,8 +77,8 @@ export function findId(
 }
 
 /** Returns the id of an Event message. */
-export function idOf(event: Uint8Array): string {
-  const { start, end } = findId(event, 0, event.length);
+export function eventIdOf(event: Uint8Array): string {
+  const { start, end } = findIdRange(event, 0, event.length);
   return asBuffer(event).toString("utf8", start, end);
 }
 

@@ -19,7 +19,7 @@ export function looksLikeSeconds(time: number, now: number): boolean {
 }
 
 /** Throws INVALID_ARGUMENT, which names `what`, for a time in seconds. */
-export function refuseSeconds(what: string, time: number | undefined, now: number): void {
+export function rejectTimeInSeconds(what: string, time: number | undefined, now: number): void {
   if (time === undefined || !looksLikeSeconds(time, now)) return;
   throw new CronosError("INVALID_ARGUMENT", `${what} must be ${millisecondsExpected}: got ${time}`);
 }

@@ -4,7 +4,7 @@
  */
 
 /** The id of the namespace "global". */
-export const globalTopics = 0;
+export const GLOBAL_TOPIC_NAMESPACE_ID = 0;
 
 export interface ScopedTopic {
   readonly namespaceId: number;
@@ -14,19 +14,19 @@ export interface ScopedTopic {
 export type TopicRef = string | ScopedTopic;
 
 /** A request type whose `topic` may also include a namespace. */
-export type InNamespace<Request extends { readonly topic: string }> = Omit<Request, "topic"> & {
+export type WithTopicRef<Request extends { readonly topic: string }> = Omit<Request, "topic"> & {
   readonly topic: TopicRef;
 };
 
 /** Returns a reference to the topic, which is just its name in the namespace "global". */
 export function topicRef(namespaceId: number, name: string): TopicRef {
-  return namespaceId === globalTopics ? name : { namespaceId, name };
+  return namespaceId === GLOBAL_TOPIC_NAMESPACE_ID ? name : { namespaceId, name };
 }
 
-export function nameOf(topic: TopicRef): string {
+export function topicRefName(topic: TopicRef): string {
   return typeof topic === "object" ? topic.name : topic;
 }
 
 export function namespaceOf(topic: TopicRef): number {
-  return typeof topic === "object" ? topic.namespaceId : globalTopics;
+  return typeof topic === "object" ? topic.namespaceId : GLOBAL_TOPIC_NAMESPACE_ID;
 }

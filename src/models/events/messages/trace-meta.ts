@@ -27,7 +27,7 @@ export function traceEntries(fields: TraceFields): Buffer {
 }
 
 /** Returns whether the trace entries may be appended to this well-formed Event message. */
-export function takesTrace(event: Uint8Array, entries: Buffer): boolean {
+export function canAddTrace(event: Uint8Array, entries: Buffer): boolean {
   let payloadBytes = 0;
   let hasMeta = false;
   reader.over(event, 0, event.length);
@@ -51,7 +51,7 @@ export function addTrace(list: EventList, fields: TraceFields): void {
     for (const place of places) place[i] = (place[i] as number) + shift;
     parts.push(event);
     length += event.length;
-    if (list.error[i] !== eventError.none || !takesTrace(event, entries)) continue;
+    if (list.error[i] !== eventError.none || !canAddTrace(event, entries)) continue;
     parts.push(entries);
     length += entries.length;
     list.end[i] = length;

@@ -3,7 +3,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import type { Block } from "../topics/block.ts";
-import { firstSequence, readFired } from "../topics/fired.ts";
+import { firstFiredSequence, readFiredLog } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { sampleDueTimes } from "./failed-rows.ts";
@@ -34,7 +34,7 @@ export function backlogOf(group: Group, parts: readonly Omit<Backlog, "dead">[])
     retrying: sum("retrying"),
     out: sum("out"),
     dead: group.deadLetters,
-    oldestDueAt: earliest(parts.map(({ oldestDueAt }) => oldestDueAt)),
+    oldestDueAt: earliestTime(parts.map(({ oldestDueAt }) => oldestDueAt)),
   };
 }
 
@@ -56,26 +56,26 @@ export function nextDueOf(tip: ReadView, partition: Partition): number | undefin
 /**
  * Returns the backlog of a topic without groups, in which all fired events wait for a first group.
  */
-export function unservedBacklog(tip: ReadView, partitions: readonly Partition[]): Backlog {
+export function backlogWithoutGroups(tip: ReadView, partitions: readonly Partition[]): Backlog {
   let waiting = 0;
   const oldest = partitions.map((partition) => {
     if (partition.nextSequence === 0) return undefined;
-    const sequence = firstSequence(tip, partition);
+    const sequence = firstFiredSequence(tip, partition);
     const count = partition.nextSequence - sequence;
     waiting += count;
     return firstDue(tip, partition, [{ sequence, count }]);
   });
-  return { waiting, retrying: 0, out: 0, dead: 0, oldestDueAt: earliest(oldest) };
+  return { waiting, retrying: 0, out: 0, dead: 0, oldestDueAt: earliestTime(oldest) };
 }
 
-export function earliest(times: readonly (number | undefined)[]): number | undefined {
+export function earliestTime(times: readonly (number | undefined)[]): number | undefined {
   let first: number | undefined;
   for (const time of times) if (time !== undefined && time < (first ?? Infinity)) first = time;
   return first;
 }
 
 function oldestOf(tip: ReadView, at: GroupPartition): number | undefined {
-  return earliest([firstDue(tip, at.partition, at.unsettled()), ...sampleDueTimes(tip, at)]);
+  return earliestTime([firstDue(tip, at.partition, at.unsettled()), ...sampleDueTimes(tip, at)]);
 }
 
 /**
@@ -91,7 +91,7 @@ function firstDue(
   for (const { sequence, count } of parts) {
     const to = sequence + Math.min(count, PASSED_EVENTS_MAX + 1);
     for (let from = sequence; from < to;) {
-      const spans = readFired(tip, partition, { from, to, eventsMax: 1 });
+      const spans = readFiredLog(tip, partition, { from, to, eventsMax: 1 });
       for (const span of spans) {
         for (let offset = span.offset; offset < span.offset + span.count; offset++) {
           if (block === undefined || offset < block.firstOffset || offset >= block.endOffset) {

@@ -6,20 +6,20 @@ import { Heap } from "../../../base/heap.ts";
 import { keyU48, keyU48Max } from "../../../base/key.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { EventMatcher } from "../changes/select.ts";
-import type { DeadEntry } from "../groups/dead-counts.ts";
-import { deadEntryKey, deadEntryOf } from "../groups/dead-index.ts";
-import type { DeadLetterAt } from "../groups/dead-index.ts";
+import type { DeadLetterEntry } from "../groups/dead-counts.ts";
+import { deadLetterEntryKey, decodeDeadLetterEntry } from "../groups/dead-index.ts";
+import type { LocatedDeadLetter } from "../groups/dead-index.ts";
 import { errorPattern } from "../groups/error-pattern.ts";
 import type { Group } from "../groups/group.ts";
-import { decodeFailed } from "../groups/retry.ts";
-import { deadLetterKey, deadTimesPrefix, prefixEnd } from "../topics/rows.ts";
+import { decodeFailedEvent } from "../groups/retry.ts";
+import { deadLetterKey, deadLetterIndexPrefix, prefixEnd } from "../topics/rows.ts";
 
 /** The work budget of a slice, and the cost of a dead letter. Reading one index row costs 1. */
 const SLICE_WORK = 2048;
 const LETTER_WORK = 4;
 const LETTER_BYTES_PER_WORK = 1024;
 
-export interface DeadScan {
+export interface DeadLetterScan {
   readonly groups: readonly Group[];
   /** The range of times of death to search. */
   readonly from: number;
@@ -33,38 +33,41 @@ export interface DeadScan {
 }
 
 /** The position of the last dead letter that was examined. Group ids are unique across topics. */
-export type DeadCursor = readonly [
+export type DeadLetterCursor = readonly [
   deadAt: number,
   groupId: number,
   partition: number,
   offset: number,
 ];
 
-export interface FoundLetter extends DeadLetterAt {
+export interface DeadLetterMatch extends LocatedDeadLetter {
   readonly group: Group;
 }
 
-export interface DeadSlice {
+export interface DeadLetterSlice {
   readonly scanned: number;
   readonly isOver: boolean;
-  readonly next: DeadCursor | undefined;
+  readonly next: DeadLetterCursor | undefined;
 }
 
 interface Head {
   readonly group: Group;
   readonly rows: Iterator<Row>;
-  entry: DeadEntry;
+  entry: DeadLetterEntry;
 }
 
 /**
  * Scans one slice and passes each match to `take`. If `take` returns false, the slice ends, and the
  * next slice begins with that dead letter.
  */
-export function scanDeadSlice(
+export function scanDeadLetterSlice(
   tip: ReadView,
-  scan: DeadScan,
-  { cursor, take }: { cursor: DeadCursor | undefined; take: (letter: FoundLetter) => boolean },
-): DeadSlice {
+  scan: DeadLetterScan,
+  {
+    cursor,
+    take,
+  }: { cursor: DeadLetterCursor | undefined; take: (letter: DeadLetterMatch) => boolean },
+): DeadLetterSlice {
   let next = cursor;
   let scanned = 0;
   let work = 0;
@@ -76,7 +79,7 @@ export function scanDeadSlice(
       : undefined;
     if (value !== undefined) {
       work += LETTER_WORK + value.length / LETTER_BYTES_PER_WORK;
-      const letter = { group, partition, offset, failed: decodeFailed(value) };
+      const letter = { group, partition, offset, failed: decodeFailedEvent(value) };
       if (isWanted(letter, scan) && !take(letter)) return { scanned, isOver: false, next };
     }
     next = [deadAt, group.id, partition, offset];
@@ -85,18 +88,26 @@ export function scanDeadSlice(
   return { scanned, isOver: true, next };
 }
 
-function hasPattern({ deadTally }: Group, { error }: DeadEntry, { pattern }: DeadScan): boolean {
+function hasPattern(
+  { deadTally }: Group,
+  { error }: DeadLetterEntry,
+  { pattern }: DeadLetterScan,
+): boolean {
   if (pattern === undefined) return true;
   return pattern === (deadTally?.sums.patternOf(error) ?? errorPattern(error));
 }
 
-function isWanted({ failed }: FoundLetter, { error, matches }: DeadScan): boolean {
+function isWanted({ failed }: DeadLetterMatch, { error, matches }: DeadLetterScan): boolean {
   if (error !== undefined && !globMatches(error, failed.error)) return false;
   const { buffer, byteOffset, length } = failed.event;
   return matches?.(Buffer.from(buffer, byteOffset, length), 0, length) ?? true;
 }
 
-function* entries(tip: ReadView, scan: DeadScan, cursor: DeadCursor | undefined): Generator<Head> {
+function* entries(
+  tip: ReadView,
+  scan: DeadLetterScan,
+  cursor: DeadLetterCursor | undefined,
+): Generator<Head> {
   const heads = new Heap<Head>((a, b) => {
     const difference = a.entry.deadAt - b.entry.deadAt || a.group.id - b.group.id;
     return scan.reverse ? difference > 0 : difference < 0;
@@ -108,13 +119,14 @@ function* entries(tip: ReadView, scan: DeadScan, cursor: DeadCursor | undefined)
       const rows = rowsOf(tip, group, { scan, cursor })[Symbol.iterator]();
       opened.push(rows);
       const first = rows.next();
-      if (first.done !== true) heads.push({ group, rows, entry: deadEntryOf(first.value) });
+      if (first.done !== true)
+        heads.push({ group, rows, entry: decodeDeadLetterEntry(first.value) });
     }
     for (let head = heads.peek(); head !== undefined; head = heads.peek()) {
       yield head;
       const row = head.rows.next();
       if (row.done === true) heads.pop();
-      else heads.replace(Object.assign(head, { entry: deadEntryOf(row.value) }));
+      else heads.replace(Object.assign(head, { entry: decodeDeadLetterEntry(row.value) }));
     }
   } finally {
     for (const rows of opened) rows.return?.();
@@ -124,15 +136,18 @@ function* entries(tip: ReadView, scan: DeadScan, cursor: DeadCursor | undefined)
 function rowsOf(
   tip: ReadView,
   group: Group,
-  { scan: { from, to, reverse }, cursor }: { scan: DeadScan; cursor: DeadCursor | undefined },
+  {
+    scan: { from, to, reverse },
+    cursor,
+  }: { scan: DeadLetterScan; cursor: DeadLetterCursor | undefined },
 ): Iterable<Row> {
-  const prefix = deadTimesPrefix(group.topic.id, group.id);
+  const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
   const keyAt = (time: number) => (time > keyU48Max ? prefixEnd(prefix) : prefix + keyU48(time));
   let start = keyAt(from);
   let end = keyAt(to);
   if (cursor !== undefined) {
     const [deadAt, groupId, partition, offset] = cursor;
-    const own = deadEntryKey(group, { deadAt, partition, offset }) + (reverse ? "" : "\0");
+    const own = deadLetterEntryKey(group, { deadAt, partition, offset }) + (reverse ? "" : "\0");
     const edge = group.id === groupId ? own : keyAt(deadAt + (group.id < groupId ? 1 : 0));
     if (reverse) end = edge < end ? edge : end;
     else start = edge > start ? edge : start;

@@ -2,16 +2,16 @@
 import type { Clock } from "../../../ports/clock.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventState } from "../changes/event-state.ts";
-import { FiredStates, stateAt } from "../changes/fired-states.ts";
+import { FiredStates, eventStateAt } from "../changes/fired-states.ts";
 import type { FiredEvent } from "../changes/fired-states.ts";
-import type { Place } from "../dedup/find-event.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery, Group } from "../groups/group.ts";
-import { decodeFailed } from "../groups/retry.ts";
+import { decodeFailedEvent } from "../groups/retry.ts";
 import { wallTimeOf } from "../history/event-history.ts";
 import { decodeEvent } from "../messages/stored-event.ts";
 import type { DecodedEvent } from "../messages/stored-event.ts";
 import { readRetryKey } from "../topics/rows.ts";
-import { deadKey, waitingKey } from "./failed-rows.ts";
+import { existingDeadLetterKey, retryOrParkedKey } from "./failed-rows.ts";
 
 export interface GroupState {
   readonly group: string;
@@ -29,7 +29,7 @@ export interface GroupState {
   readonly startedAt?: number | undefined;
 }
 
-export interface EventWhereabouts {
+export interface EventInspection {
   readonly event: DecodedEvent;
   /** The encoded Event message. */
   readonly bytes: Buffer;
@@ -38,32 +38,32 @@ export interface EventWhereabouts {
   readonly groups: readonly GroupState[];
 }
 
-export interface LifeParts {
+export interface EventInspectionParts {
   readonly groups: readonly Group[];
   readonly open: Iterable<Delivery>;
   readonly clock: Clock;
 }
 
 /** Returns the event and its state in each group, or undefined if it is no longer stored. */
-export function whereabouts(
+export function inspectStoredEvent(
   tip: ReadView,
-  place: Place,
-  parts: LifeParts,
-): EventWhereabouts | undefined {
+  place: EventLocation,
+  parts: EventInspectionParts,
+): EventInspection | undefined {
   const { partition, offset } = place;
   const states = new FiredStates(tip, parts.open);
   const fired = states.find(place);
   const stored = storedOf(tip, fired, parts.groups);
   if (stored === undefined) return undefined;
-  const state = stateAt(tip, parts.open, place);
+  const state = eventStateAt(tip, parts.open, place);
   const groups = parts.groups.flatMap((group): GroupState[] => {
     const at = group.partitions.get(partition.number);
     if (at === undefined) return [];
     if (state === "pending") return [{ group: group.name, state }];
     const retry = at.retries.find(offset);
-    const key = waitingKey(at, offset) ?? deadKey(tip, at, offset);
+    const key = retryOrParkedKey(at, offset) ?? existingDeadLetterKey(tip, at, offset);
     const value = key === undefined ? undefined : tip.get(key);
-    const failed = value && decodeFailed(value);
+    const failed = value && decodeFailedEvent(value);
     const holder = states.holderOf(at, offset);
     const startedAt = holder?.startedAt;
     return [
@@ -99,9 +99,9 @@ function storedOf(
   }
   for (const group of groups) {
     const at = group.partitions.get(partition.number);
-    const key = at && (waitingKey(at, offset) ?? deadKey(tip, at, offset));
+    const key = at && (retryOrParkedKey(at, offset) ?? existingDeadLetterKey(tip, at, offset));
     const value = key === undefined ? undefined : tip.get(key);
-    if (value !== undefined) return decodeFailed(value);
+    if (value !== undefined) return decodeFailedEvent(value);
   }
   return undefined;
 }

@@ -14,9 +14,9 @@ import type { Delivery, Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { findDueSpan } from "../topics/due-index.ts";
 import type { Topic } from "../topics/topic.ts";
-import { walk } from "./event-walks.ts";
-import type { Met, WalkName, WalkPlace } from "./event-walks.ts";
-import { deadKey, waitingKey } from "./failed-rows.ts";
+import { walkEvents } from "./event-walks.ts";
+import type { VisitedEvent, EventWalkKind, WalkPosition } from "./event-walks.ts";
+import { existingDeadLetterKey, retryOrParkedKey } from "./failed-rows.ts";
 
 /** The work budget of a slice (a few milliseconds). Examining one event costs 1. */
 const SLICE_WORK = 4096;
@@ -55,21 +55,21 @@ export interface EventScan {
 }
 
 /** The index of the current walk, and the position within that walk. */
-export type ScanCursor = readonly [walk: number, place?: WalkPlace];
+export type ScanCursor = readonly [walk: number, place?: WalkPosition];
 
-export interface Found {
-  readonly event: Met;
+export interface EventScanMatch {
+  readonly event: VisitedEvent;
   readonly state: EventState;
 }
 
-export interface Slice {
+export interface EventScanSlice {
   /** The number of events that were examined. */
   readonly scanned: number;
   /** The cursor for the next slice, or undefined if the scan is complete. */
   readonly next: ScanCursor | undefined;
 }
 
-export interface SliceRequest {
+export interface EventSliceRequest {
   /** The deliveries that consumers currently hold. */
   readonly open: Iterable<Delivery>;
   readonly cursor: ScanCursor;
@@ -77,18 +77,22 @@ export interface SliceRequest {
    * Receives a match. If it returns false, the slice ends, and the next slice begins with that
    * event.
    */
-  readonly take: (found: Found, behind: ScanCursor) => boolean;
+  readonly take: (found: EventScanMatch, behind: ScanCursor) => boolean;
 }
 
-export function scanSlice(tip: ReadView, scan: EventScan, request: SliceRequest): Slice {
+export function scanEventSlice(
+  tip: ReadView,
+  scan: EventScan,
+  request: EventSliceRequest,
+): EventScanSlice {
   const walks = walksOf(scan);
-  const judge = new Judge(tip, scan, request.open);
+  const judge = new ScanFilter(tip, scan, request.open);
   let [number, after] = request.cursor;
   let scanned = 0;
   for (; number < walks.length; number++, after = undefined) {
-    const name = walks[number] as WalkName;
+    const name = walks[number] as EventWalkKind;
     const { topic, from, to } = scan;
-    for (const step of walk(tip, name, {
+    for (const step of walkEvents(tip, name, {
       topic,
       from,
       to,
@@ -109,7 +113,7 @@ export function scanSlice(tip: ReadView, scan: EventScan, request: SliceRequest)
 }
 
 /** Returns a string for the cursor, such that the strings sort in the order of the scan. */
-export function rankOf(scan: EventScan, [number, place]: ScanCursor): string {
+export function cursorSortKey(scan: EventScan, [number, place]: ScanCursor): string {
   if (typeof place !== "object") return keyU8(number) + (place ?? "");
   const isBlocks = walksOf(scan)[number] === "blocks";
   const isReverse = scan.order === "newest" && !isBlocks;
@@ -119,13 +123,13 @@ export function rankOf(scan: EventScan, [number, place]: ScanCursor): string {
   return keyU8(number) + parts.join("");
 }
 
-function cursorOf(number: number, after: WalkPlace | undefined): ScanCursor {
+function cursorOf(number: number, after: WalkPosition | undefined): ScanCursor {
   return after === undefined ? [number] : [number, after];
 }
 
-function walksOf({ states, order, matches, from, to }: EventScan): readonly WalkName[] {
+function walksOf({ states, order, matches, from, to }: EventScan): readonly EventWalkKind[] {
   const wants = (...any: readonly EventState[]): boolean => any.some((each) => states.has(each));
-  const when = (is: boolean, ...names: readonly WalkName[]) => (is ? names : []);
+  const when = (is: boolean, ...names: readonly EventWalkKind[]) => (is ? names : []);
   // Blocks do not record event states, so walking them pays off only if few events match, or for
   // bulk changes, which would otherwise rewrite a block once for each event.
   const isEverything = order === "life" && from === 0 && to > keyU48Max;
@@ -154,7 +158,7 @@ function walksOf({ states, order, matches, from, to }: EventScan): readonly Walk
 }
 
 /** Decides whether a visited event matches, and ensures that only one walk reports each event. */
-class Judge {
+class ScanFilter {
   work = 0;
   readonly #tip: ReadView;
   readonly #scan: EventScan;
@@ -171,7 +175,7 @@ class Judge {
     this.#meetsAll = scan.states.has("acknowledged");
   }
 
-  find(name: WalkName, event: Met): Found | undefined {
+  find(name: EventWalkKind, event: VisitedEvent): EventScanMatch | undefined {
     const { matches, states } = this.#scan;
     if (matches !== undefined && !matches(event.bytes, event.start, event.end)) return undefined;
     const state = this.#stateOn(name, event);
@@ -179,7 +183,7 @@ class Judge {
   }
 
   /** Returns the event's state, or undefined if another walk is responsible for the event. */
-  #stateOn(name: WalkName, event: Met): EventState | undefined {
+  #stateOn(name: EventWalkKind, event: VisitedEvent): EventState | undefined {
     const { partition, offset, due, block, fired } = event;
     if (name === "pending") return "pending";
     if (name === "blocks") {
@@ -195,15 +199,19 @@ class Judge {
     if (event.key !== undefined) return this.#stateOfRow(event);
     const state = this.#stateOf({ partition, offset, block, span: fired });
     if (this.#meetsAll) return state;
-    return state === "dead" || this.#firstKey(event, waitingKey) !== undefined ? undefined : state;
+    return state === "dead" || this.#firstKey(event, retryOrParkedKey) !== undefined
+      ? undefined
+      : state;
   }
 
   /**
    * Returns the state of a row's event. If several groups have a row, only the first reports it.
    */
-  #stateOfRow(event: Met): EventState | undefined {
-    const waiting = this.#firstKey(event, waitingKey);
-    const key = waiting ?? this.#firstKey(event, (at, offset) => deadKey(this.#tip, at, offset));
+  #stateOfRow(event: VisitedEvent): EventState | undefined {
+    const waiting = this.#firstKey(event, retryOrParkedKey);
+    const key =
+      waiting ??
+      this.#firstKey(event, (at, offset) => existingDeadLetterKey(this.#tip, at, offset));
     if (event.key !== key) return undefined;
     const { partition, offset } = event;
     // A row determines its own group's state. Only other groups need a search in the fired log.
@@ -225,7 +233,7 @@ class Judge {
   }
 
   #firstKey(
-    { partition, offset }: Met,
+    { partition, offset }: VisitedEvent,
     keyOf: (at: GroupPartition, offset: number) => Key | undefined,
   ): Key | undefined {
     for (const group of this.#groups) {

@@ -11,40 +11,47 @@
 import type { Key } from "../../../base/key.ts";
 import { keyU48, keyU48Max, readKeyU16, readKeyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { decodeFailed } from "../groups/retry.ts";
-import { settledByAll } from "../retention/retention.ts";
+import { decodeFailedEvent } from "../groups/retry.ts";
+import { minSettledSequence } from "../retention/retention.ts";
 import { Block } from "../topics/block.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
-import { firedRowTime, rowKeyOf } from "../topics/fired.ts";
+import { firedRowTime, firedRowKeyAt } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { blockKeyOffset, failedRowsPrefix, prefixEnd } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { firedRuns, pendingRuns, sequenceAt } from "./time-walks.ts";
-import type { Run, TimePlace } from "./time-walks.ts";
+import type { EventRun, TimeWalkPosition } from "./time-walks.ts";
 
 /**
  * The longest assumed delay between an event's due time and its firing, while the database runs.
  */
 const FIRING_MS_MAX = 60_000;
 
-export type WalkName = "pending" | "fired" | "unsettled" | "blocks" | "retries" | "parked" | "dead";
+export type EventWalkKind =
+  | "pending"
+  | "fired"
+  | "unsettled"
+  | "blocks"
+  | "retries"
+  | "parked"
+  | "dead";
 
 /** A position in a walk. For a walk over rows, it is the part of the row key after the topic id. */
-export type WalkPlace = TimePlace | string;
+export type WalkPosition = TimeWalkPosition | string;
 
-export interface Walk {
+export interface EventWalkOptions {
   readonly topic: Topic;
   /** The range of due times to visit. */
   readonly from: number;
   readonly to: number;
   readonly reverse: boolean;
   /** The position to resume after, or undefined to start at the beginning. */
-  readonly after: WalkPlace | undefined;
+  readonly after: WalkPosition | undefined;
 }
 
 /** An event that a walk visits. bytes[start … end) is its encoded message. */
-export interface Met {
+export interface VisitedEvent {
   readonly partition: Partition;
   readonly offset: number;
   readonly due: number;
@@ -61,15 +68,19 @@ export interface Met {
 /**
  * One step of a walk. `event` is undefined if the event was removed or is outside the time range.
  */
-export interface Step {
-  readonly place: WalkPlace;
-  readonly event: Met | undefined;
+export interface EventWalkStep {
+  readonly place: WalkPosition;
+  readonly event: VisitedEvent | undefined;
   /** The number of bytes read from the store for this step. */
   readonly readBytes: number;
 }
 
 /** Returns the steps of the named walk. They must be consumed within one tick of the event loop. */
-export function walk(view: ReadView, name: WalkName, how: Walk): Iterable<Step> {
+export function walkEvents(
+  view: ReadView,
+  name: EventWalkKind,
+  how: EventWalkOptions,
+): Iterable<EventWalkStep> {
   const {
     topic: { partitions },
     from,
@@ -85,16 +96,16 @@ export function walk(view: ReadView, name: WalkName, how: Walk): Iterable<Step> 
   if (name !== "fired" && name !== "unsettled") return rowSteps(view, name, how);
   const end = firingEnd(view, how);
   const after = given ?? [reverse ? end : from, -1, 0];
-  const firstOf = name === "fired" ? () => 0 : settledByAll;
+  const firstOf = name === "fired" ? () => 0 : minSettledSequence;
   return runSteps(view, firedRuns(view, { partitions, after, reverse }, firstOf), { ...how, end });
 }
 
 /** Returns a time by which all events due before `to` had fired, allowing for server downtime. */
-function firingEnd(view: ReadView, { topic, to }: Walk): number {
+function firingEnd(view: ReadView, { topic, to }: EventWalkOptions): number {
   if (to > keyU48Max) return to;
   let latest = to;
   for (const partition of topic.partitions) {
-    const key = rowKeyOf(view, partition, sequenceAt(view, partition, to));
+    const key = firedRowKeyAt(view, partition, sequenceAt(view, partition, to));
     const [row] = view.range(key, partition.firedEnd, { limit: 1 });
     if (row !== undefined) latest = Math.max(latest, firedRowTime(row));
   }
@@ -103,9 +114,9 @@ function firingEnd(view: ReadView, { topic, to }: Walk): number {
 
 function* runSteps(
   view: ReadView,
-  runs: Iterable<Run>,
-  { from, to, end, reverse }: Walk & { readonly end: number },
-): Generator<Step> {
+  runs: Iterable<EventRun>,
+  { from, to, end, reverse }: EventWalkOptions & { readonly end: number },
+): Generator<EventWalkStep> {
   /** Cache the last block that was read in each partition. */
   const blocks = new Map<Partition, Block | undefined>();
   for (const { partition, time, order, offset: first, count, due, fired } of runs) {
@@ -123,14 +134,18 @@ function* runSteps(
         blocks.set(partition, (block = findBlock(view, partition, offset)));
         readBytes = block?.bytes.length ?? 0;
       }
-      const event = block && metIn(block, { partition, offset, fired });
+      const event = block && visitedEventIn(block, { partition, offset, fired });
       yield { place: [time, partition.number, order + skipped], event, readBytes };
     }
   }
 }
 
 /** Walks each partition's blocks, newest first. The time in the positions is always 0. */
-function* blockSteps(view: ReadView, how: Walk, after: TimePlace | undefined): Generator<Step> {
+function* blockSteps(
+  view: ReadView,
+  how: EventWalkOptions,
+  after: TimeWalkPosition | undefined,
+): Generator<EventWalkStep> {
   const [, number, seen] = after ?? [0, 0, keyU48Max];
   for (const partition of how.topic.partitions) {
     if (partition.number < number) continue;
@@ -142,7 +157,11 @@ function* blockSteps(view: ReadView, how: Walk, after: TimePlace | undefined): G
       const events = Array.from(
         { length: Math.min(block.count, before - block.firstOffset) },
         (_, k) => {
-          return metIn(block, { partition, offset: block.firstOffset + k, fired: undefined });
+          return visitedEventIn(block, {
+            partition,
+            offset: block.firstOffset + k,
+            fired: undefined,
+          });
         },
       );
       for (let k = events.length - 1; k >= 0; k--) {
@@ -157,13 +176,13 @@ function* blockSteps(view: ReadView, how: Walk, after: TimePlace | undefined): G
 function* rowSteps(
   view: ReadView,
   kind: "retries" | "parked" | "dead",
-  how: Walk,
-): Generator<Step> {
+  how: EventWalkOptions,
+): Generator<EventWalkStep> {
   const { topic, after } = how;
   const prefix = failedRowsPrefix(kind, topic.id);
   const start = typeof after === "string" ? `${prefix}${after}\0` : prefix;
   for (const [key, value] of view.range(start, prefixEnd(prefix))) {
-    const { due, createdAt, event } = decodeFailed(value);
+    const { due, createdAt, event } = decodeFailedEvent(value);
     // In all three kinds of key, the partition follows the group id, and the offset comes last.
     const partition = topic.partitionAt(readKeyU16(key, prefix.length + 4));
     const offset = readKeyU48(key, key.length - 6);
@@ -182,15 +201,18 @@ function* rowSteps(
   }
 }
 
-function within({ from, to }: Walk, event: Met | undefined): Met | undefined {
+function within(
+  { from, to }: EventWalkOptions,
+  event: VisitedEvent | undefined,
+): VisitedEvent | undefined {
   return event !== undefined && event.due >= from && event.due < to ? event : undefined;
 }
 
 /** Returns the block's event at `offset`, or undefined if it was removed. */
-export function metIn(
+export function visitedEventIn(
   block: Block,
-  { partition, offset, fired }: Pick<Met, "partition" | "offset" | "fired">,
-): Met | undefined {
+  { partition, offset, fired }: Pick<VisitedEvent, "partition" | "offset" | "fired">,
+): VisitedEvent | undefined {
   const position = offset - block.firstOffset;
   if (block.isGone(position)) return undefined;
   const { bytes, createdAt } = block;

@@ -4,7 +4,7 @@
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
-import { decodeFailed } from "../groups/retry.ts";
+import { decodeFailedEvent } from "../groups/retry.ts";
 import { deadLetterKey, parkedPrefix, prefixEnd, retriesPrefix } from "../topics/rows.ts";
 
 /** The limits on the sample that is read from each end of a range of rows. */
@@ -12,18 +12,22 @@ const SAMPLE_ROWS = 32;
 const SAMPLE_BYTES = 128 * 1024;
 
 /** Returns the key of the event's retry row or parked row in this group, if it has one. */
-export function waitingKey(at: GroupPartition, offset: number): Key | undefined {
+export function retryOrParkedKey(at: GroupPartition, offset: number): Key | undefined {
   return at.retries.find(offset) ?? at.parked.find(offset);
 }
 
 /** Returns the key of the event's dead letter row in this group, if it has one. */
-export function deadKey(view: ReadView, at: GroupPartition, offset: number): Key | undefined {
+export function existingDeadLetterKey(
+  view: ReadView,
+  at: GroupPartition,
+  offset: number,
+): Key | undefined {
   const key = deadLetterKey(at.topicId, at.groupId, { partition: at.partition.number, offset });
   return view.get(key) === undefined ? undefined : key;
 }
 
 /** Returns the number of retries and parked events, including the currently delivered ones. */
-export function rowCount({ retries, parked }: GroupPartition): number {
+export function retryAndParkedCount({ retries, parked }: GroupPartition): number {
   return retries.waiting + retries.out + parked.waiting + parked.out;
 }
 
@@ -33,7 +37,7 @@ export function rowCount({ retries, parked }: GroupPartition): number {
  * the event that has failed most often waits longest.
  */
 export function sampleDueTimes(view: ReadView, at: GroupPartition): number[] {
-  if (rowCount(at) === 0) return [];
+  if (retryAndParkedCount(at) === 0) return [];
   const dues = new Map<Key, number>();
   for (const prefixOf of [retriesPrefix, parkedPrefix]) {
     const prefix = prefixOf(at.topicId, at.groupId, at.partition.number);
@@ -42,7 +46,7 @@ export function sampleDueTimes(view: ReadView, at: GroupPartition): number[] {
       const options = { reverse, limit: SAMPLE_ROWS };
       for (const [key, value] of view.range(prefix, prefixEnd(prefix), options)) {
         if (dues.has(key) || bytes > SAMPLE_BYTES) break;
-        dues.set(key, decodeFailed(value).due);
+        dues.set(key, decodeFailedEvent(value).due);
         bytes += value.length;
       }
     }

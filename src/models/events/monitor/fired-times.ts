@@ -4,7 +4,7 @@
  * cached. They stay valid because shard time never goes back.
  */
 import type { ReadView } from "../../../store/base-tree.ts";
-import { firstSequence } from "../topics/fired.ts";
+import { firstFiredSequence } from "../topics/fired.ts";
 import { firstSequenceSince } from "../topics/fired-place.ts";
 import type { Partition } from "../topics/partition.ts";
 import { binOf } from "../topics/time-counts.ts";
@@ -27,7 +27,7 @@ export class FiredTimes {
    */
   sequencesAt(tip: ReadView, times: readonly number[], shardTime: number): number[] {
     const partition = this.#partition;
-    const first = firstSequence(tip, partition);
+    const first = firstFiredSequence(tip, partition);
     if (this.#times.length > KNOWN_MAX) {
       this.#times = [];
       this.#sequences = [];

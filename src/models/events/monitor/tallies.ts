@@ -1,12 +1,12 @@
 /** Creates a topic's tallies (in-memory counts of index rows) when they are first needed. */
 import type { ReadView } from "../../../store/base-tree.ts";
-import { DeadCounts } from "../groups/dead-counts.ts";
-import { deadEntryOf } from "../groups/dead-index.ts";
+import { DeadLetterCounts } from "../groups/dead-counts.ts";
+import { decodeDeadLetterEntry } from "../groups/dead-index.ts";
 import type { Group } from "../groups/group.ts";
 import { dueSpanOf } from "../topics/due-index.ts";
 import { DueCounts } from "../topics/due-span.ts";
 import { RowTally } from "../topics/row-tally.ts";
-import { deadTimesPrefix } from "../topics/rows.ts";
+import { deadLetterIndexPrefix } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 
 export interface Tally {
@@ -26,7 +26,7 @@ export function dueCountsOf(topic: Topic): DueCounts | undefined {
   return topic.partitions[0]?.dueTally?.sums;
 }
 
-export function deadTally(group: Group): NonNullable<Group["deadTally"]> {
-  const prefix = deadTimesPrefix(group.topic.id, group.id);
-  return (group.deadTally ??= new RowTally(prefix, deadEntryOf, new DeadCounts()));
+export function deadLetterTally(group: Group): NonNullable<Group["deadTally"]> {
+  const prefix = deadLetterIndexPrefix(group.topic.id, group.id);
+  return (group.deadTally ??= new RowTally(prefix, decodeDeadLetterEntry, new DeadLetterCounts()));
 }

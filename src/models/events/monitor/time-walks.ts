@@ -8,17 +8,17 @@ import { keyU48, keyU48Max } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { dueSpanKey, dueSpanOf, findDueSpan } from "../topics/due-index.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
-import { firedRowSpans, firedRowTime, firstSequence, rowKeyOf } from "../topics/fired.ts";
+import { firedRowSpans, firedRowTime, firstFiredSequence, firedRowKeyAt } from "../topics/fired.ts";
 import { firstSequenceSince } from "../topics/fired-place.ts";
 import type { Partition } from "../topics/partition.ts";
 
 /**
  * A position in time order. `order` is a pending event's offset or a fired event's sequence number.
  */
-export type TimePlace = readonly [time: number, partition: number, order: number];
+export type TimeWalkPosition = readonly [time: number, partition: number, order: number];
 
 /** Events with the same time, consecutive offsets and consecutive `order` values. */
-export interface Run extends DueSpan {
+export interface EventRun extends DueSpan {
   readonly partition: Partition;
   /** The due time of pending events, or the firing time of fired events. */
   readonly time: number;
@@ -27,14 +27,14 @@ export interface Run extends DueSpan {
   readonly fired: FiredSpan | undefined;
 }
 
-export interface TimeWalk {
+export interface TimeWalkOptions {
   readonly partitions: readonly Partition[];
   /** The exclusive starting position, in the direction of the walk. */
-  readonly after: TimePlace;
+  readonly after: TimeWalkPosition;
   readonly reverse: boolean;
 }
 
-export function pendingRuns(view: ReadView, walk: TimeWalk): Generator<Run> {
+export function pendingRuns(view: ReadView, walk: TimeWalkOptions): Generator<EventRun> {
   return merged(walk, (partition) => pendingOf(view, partition, walk));
 }
 
@@ -44,9 +44,9 @@ export function pendingRuns(view: ReadView, walk: TimeWalk): Generator<Run> {
  */
 export function firedRuns(
   view: ReadView,
-  walk: TimeWalk,
+  walk: TimeWalkOptions,
   firstOf: (partition: Partition) => number,
-): Generator<Run> {
+): Generator<EventRun> {
   return merged(walk, (partition) =>
     firedOf(view, partition, { ...walk, first: firstOf(partition) }),
   );
@@ -54,11 +54,15 @@ export function firedRuns(
 
 /** Returns the sequence number of the first stored event that fired at `time` or later. */
 export function sequenceAt(view: ReadView, partition: Partition, time: number): number {
-  const low = firstSequence(view, partition);
+  const low = firstFiredSequence(view, partition);
   return firstSequenceSince(view, partition, { time, low, high: partition.nextSequence });
 }
 
-function* pendingOf(view: ReadView, partition: Partition, walk: TimeWalk): Generator<Run> {
+function* pendingOf(
+  view: ReadView,
+  partition: Partition,
+  walk: TimeWalkOptions,
+): Generator<EventRun> {
   const {
     after: [time, number, order],
     reverse,
@@ -83,15 +87,15 @@ function* pendingOf(view: ReadView, partition: Partition, walk: TimeWalk): Gener
 function* firedOf(
   view: ReadView,
   partition: Partition,
-  { after: [time, number, order], reverse, first }: TimeWalk & { readonly first: number },
-): Generator<Run> {
+  { after: [time, number, order], reverse, first }: TimeWalkOptions & { readonly first: number },
+): Generator<EventRun> {
   if (first >= partition.nextSequence) return;
   const own = partition.number === number ? order + (reverse ? 0 : 1) : undefined;
   const edge = own ?? sequenceAt(view, partition, partition.number < number ? time + 1 : time);
   const from = reverse ? first : Math.max(first, edge);
   const to = reverse ? edge : partition.nextSequence;
   if (from >= to) return;
-  const start = rowKeyOf(view, partition, from);
+  const start = firedRowKeyAt(view, partition, from);
   const end = partition.firedPrefix + keyU48(to);
   for (const row of view.range(start, end, { reverse })) {
     const firedAt = firedRowTime(row);
@@ -107,7 +111,10 @@ function* firedOf(
 }
 
 /** Returns the part of the run with from <= order < to, or an empty array. */
-function cut(run: Run, { from, to }: { readonly from: number; readonly to: number }): Run[] {
+function cut(
+  run: EventRun,
+  { from, to }: { readonly from: number; readonly to: number },
+): EventRun[] {
   const skipped = Math.max(0, from - run.order);
   const count = Math.min(run.count, to - run.order) - skipped;
   if (count === run.count) return [run];
@@ -116,14 +123,14 @@ function cut(run: Run, { from, to }: { readonly from: number; readonly to: numbe
 }
 
 interface Head {
-  readonly rest: Generator<Run>;
-  run: Run;
+  readonly rest: Generator<EventRun>;
+  run: EventRun;
 }
 
 function* merged(
-  { partitions, reverse }: TimeWalk,
-  runsOf: (partition: Partition) => Generator<Run>,
-): Generator<Run> {
+  { partitions, reverse }: TimeWalkOptions,
+  runsOf: (partition: Partition) => Generator<EventRun>,
+): Generator<EventRun> {
   const heads = new Heap<Head>(({ run: a }, { run: b }) => {
     const difference = a.time - b.time || a.partition.number - b.partition.number;
     return reverse ? difference > 0 : difference < 0;

@@ -13,10 +13,10 @@ import type { Group } from "../groups/group.ts";
 import type { GroupPartition } from "../groups/group-partition.ts";
 import { dueSpanKey, dueSpanOf } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
-import { binOf, shareEvenly } from "../topics/time-counts.ts";
+import { binOf, distributeOverBins } from "../topics/time-counts.ts";
 import type { TimeSlot } from "../topics/time-counts.ts";
 import type { Topic } from "../topics/topic.ts";
-import { rowCount, sampleDueTimes } from "./failed-rows.ts";
+import { retryAndParkedCount, sampleDueTimes } from "./failed-rows.ts";
 import { dueCountsOf } from "./tallies.ts";
 
 /** The maximum number of due index rows that are read for tally slots that a bin edge splits. */
@@ -121,12 +121,13 @@ class TimelineReader {
     const atEdges = this.#source.sequences.get(at.partition.number) ?? [];
     const parts = [...at.unsettled()];
     // The positions of cancelled events in the queue are unknown, so assume that they come first.
-    let cancelled = parts.reduce((sum, { count }) => sum + count, 0) - (at.lag - rowCount(at));
+    let cancelled =
+      parts.reduce((sum, { count }) => sum + count, 0) - (at.lag - retryAndParkedCount(at));
     if (cancelled > 0) this.#isExact = false;
     for (const { sequence, count } of parts) {
       const skipped = Math.min(count, Math.max(0, cancelled));
       cancelled -= skipped;
-      shareEvenly(
+      distributeOverBins(
         { from: sequence + skipped, to: sequence + count, count: count - skipped },
         atEdges,
         bins,
@@ -135,7 +136,7 @@ class TimelineReader {
   }
 
   #addRows(at: GroupPartition, bins: number[]): void {
-    const count = rowCount(at);
+    const count = retryAndParkedCount(at);
     const dues = sampleDueTimes(this.#tip, at);
     if (dues.length < count) this.#isExact = false;
     const before = (place: number): number => Math.round((count * place) / dues.length);
@@ -153,7 +154,7 @@ class TimelineReader {
 
   #estimate(slot: TimeSlot, bins: number[]): void {
     this.#isExact = false;
-    shareEvenly(slot, this.#source.edges, bins);
+    distributeOverBins(slot, this.#source.edges, bins);
   }
 
   #bins(): number[] {

@@ -6,35 +6,35 @@
  * extra rows.
  *
  *   100  the time at which the first event of this series of replacements was published
- *   101  the real due time of a successor (successors.ts), which is stored as due at SUCCESSOR_AT
+ *   101  the real due time of a successor (successors.ts), which is stored as due at SUCCESSOR_DUE_TIME
  */
 import { varintField } from "../../../base/protobuf.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { isUnfinished } from "../changes/event-state.ts";
 import type { FiredStates } from "../changes/fired-states.ts";
 import { isPending } from "../changes/fired-states.ts";
-import type { Place } from "../dedup/find-event.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery } from "../groups/group.ts";
 import { FieldReader } from "../messages/field-reader.ts";
-import { HELD_AT, scheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
-import type { StoredPlace } from "../topics/lookup.ts";
-import { findStored } from "../topics/lookup.ts";
+import { HELD_EVENT_DUE_TIME, scheduleTime, withScheduleTime } from "../messages/schedule-time.ts";
+import type { StoredEventBytes } from "../topics/lookup.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 
 const SINCE = 100;
 const INTENDED_AT = 101;
 
 /** The placeholder due time of successors. No other event has it, so the due index lists them. */
-export const SUCCESSOR_AT = HELD_AT + 1;
+export const SUCCESSOR_DUE_TIME = HELD_EVENT_DUE_TIME + 1;
 
 /** The publish options that control debouncing. See PublishOptions. */
-export interface Debounce {
+export interface DebounceOptions {
   readonly replace?: boolean | "unless-running";
   readonly maxWaitMs?: number;
   readonly keepTime?: boolean;
 }
 
 /** An unfinished event with the id that is being published. */
-export interface Predecessor extends Place {
+export interface Predecessor extends EventLocation {
   /**
    * The delivery, if a consumer holds the event. Its handler is running or may start at any moment.
    */
@@ -44,13 +44,17 @@ export interface Predecessor extends Place {
   readonly since: number;
 }
 
-export function isDebounced({ replace, maxWaitMs, keepTime }: Debounce): boolean {
+export function isDebounced({ replace, maxWaitMs, keepTime }: DebounceOptions): boolean {
   return replace === "unless-running" || maxWaitMs !== undefined || keepTime === true;
 }
 
-export function predecessorsAt(view: ReadView, states: FiredStates, places: readonly Place[]) {
+export function predecessorsAt(
+  view: ReadView,
+  states: FiredStates,
+  places: readonly EventLocation[],
+) {
   return places.flatMap((place): Predecessor[] => {
-    const stored = findStored(view, place.partition, place.offset);
+    const stored = findStoredEvent(view, place.partition, place.offset);
     if (stored === undefined) return [];
     const times = timesOf(stored);
     if (isPending(view, place)) return [{ ...place, ...times, holder: undefined }];
@@ -62,10 +66,10 @@ export function predecessorsAt(view: ReadView, states: FiredStates, places: read
 }
 
 /** Applies the debounce options. Returns the Event message to store and its real due time. */
-export function debounced(
+export function applyDebounce(
   event: Uint8Array,
   predecessors: readonly Predecessor[],
-  { replace, maxWaitMs = Infinity, keepTime, now }: Debounce & { readonly now: number },
+  { replace, maxWaitMs = Infinity, keepTime, now }: DebounceOptions & { readonly now: number },
 ): { readonly bytes: Buffer; readonly at: number; readonly isSuccessor: boolean } {
   const waiting = predecessors.filter(({ holder }) => holder === undefined);
   const since = Math.min(now, ...waiting.map((each) => each.since));
@@ -73,18 +77,22 @@ export function debounced(
   const at = Math.min(kept ?? scheduleTime(event, 0, event.length), since + maxWaitMs);
   const isSuccessor = replace === "unless-running" && waiting.length < predecessors.length;
   const marked = Buffer.concat([event, varintField(SINCE, since), varintField(INTENDED_AT, at)]);
-  return { bytes: withScheduleTime(marked, isSuccessor ? SUCCESSOR_AT : at), at, isSuccessor };
+  return {
+    bytes: withScheduleTime(marked, isSuccessor ? SUCCESSOR_DUE_TIME : at),
+    at,
+    isSuccessor,
+  };
 }
 
-function timesOf({ bytes, start, end, createdAt, due }: StoredPlace) {
+function timesOf({ bytes, start, end, createdAt, due }: StoredEventBytes) {
   const times = { since: createdAt, at: due, isSuccessor: false };
   const reader = new FieldReader().over(bytes, start, end);
   while (reader.next()) {
     // Validate the values, because a gRPC client can send these fields too.
     const { field, wireType, varint } = reader;
-    if (wireType !== 0 || !(varint >= 1 && varint <= HELD_AT)) continue;
+    if (wireType !== 0 || !(varint >= 1 && varint <= HELD_EVENT_DUE_TIME)) continue;
     if (field === SINCE) times.since = varint;
-    if (field !== INTENDED_AT || due !== SUCCESSOR_AT) continue;
+    if (field !== INTENDED_AT || due !== SUCCESSOR_DUE_TIME) continue;
     times.at = varint;
     times.isSuccessor = true;
   }

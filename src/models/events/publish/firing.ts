@@ -12,7 +12,7 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Alarm } from "../timing/alarm.ts";
 import type { DueSpan, FiredSpan } from "../topics/due-span.ts";
-import { appendFired } from "../topics/fired.ts";
+import { appendFiredLog } from "../topics/fired.ts";
 import { deleteFirstSpans, dueSpanOf } from "../topics/due-index.ts";
 import type { Partition } from "../topics/partition.ts";
 
@@ -22,7 +22,7 @@ const EVENTS_MAX = 16_384;
 /** The delay before firing is retried while the shard rejects writes. */
 const REFUSED_RETRY_MS = 250;
 
-export class Firing {
+export class FiringScheduler {
   readonly #shard: Shard;
   readonly #clock: Clock;
   readonly #alarm: Alarm;
@@ -94,7 +94,7 @@ export class Firing {
     // Events must still fire on a full disk, because only acknowledged events can be removed.
     tx.useReserve();
     deleteFirstSpans(tx, partition, spans);
-    const fired = appendFired(tx, partition, { spans });
+    const fired = appendFiredLog(tx, partition, { spans });
     tx.onDurable(() => this.#onFired(partition, fired));
   }
 }

@@ -4,9 +4,9 @@ import { RowStore } from "../../../../test/support/row-store.ts";
 import { shardTimeMs } from "../../../base/ids.ts";
 import { Catalog } from "../topics/catalog.ts";
 import { DedupIndex } from "../dedup/dedup.ts";
-import { graceMs, noteFinished } from "../dedup/finish-times.ts";
+import { dedupGraceMs, recordFinishTime } from "../dedup/finish-times.ts";
 import { EventList } from "../messages/event-list.ts";
-import { readFired } from "../topics/fired.ts";
+import { readFiredLog } from "../topics/fired.ts";
 import { Publisher } from "./publish.ts";
 import { dueKeyOffset, dueKeyTime } from "../topics/rows.ts";
 
@@ -92,7 +92,7 @@ test("publish() decides what is due by the wall clock, not by shard time", () =>
     ["c", 40],
   ]);
   assert.deepEqual(dueRuns(), ["1 at 80"]);
-  const fired = readFired(store, partition(), { from: 1, to: 9, eventsMax: 9 });
+  const fired = readFiredLog(store, partition(), { from: 1, to: 9, eventsMax: 9 });
   assert.deepEqual(fired, [{ sequence: 1, due: 100, offset: 2, count: 1 }]);
 });
 
@@ -116,8 +116,8 @@ test("publish() forgets an id when its time to live is over", () => {
   const { publish, clock, store, partition } = newPublisher();
   publish([["a", 100]]);
   const consumer = { partition: partition(), ephemeral: true };
-  store.run((tx) => noteFinished(tx, consumer, { due: 100, offset: 0, count: 1 }));
-  clock.wall += settings.dedupTtlMs + graceMs(partition()) - 1;
+  store.run((tx) => recordFinishTime(tx, consumer, { due: 100, offset: 0, count: 1 }));
+  clock.wall += settings.dedupTtlMs + dedupGraceMs(partition()) - 1;
   assert.equal(publish([["a", 100]]).duplicates, 1);
   clock.wall += 1;
   assert.deepEqual(publish([["a", 100]]), { offsets: [1], duplicates: 0, published: 1 });

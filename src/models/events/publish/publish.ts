@@ -10,7 +10,7 @@ import { assert } from "../../../base/assert.ts";
 import { keyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { BlockSpan, BlockSource } from "../topics/block.ts";
-import { blockSize, spansOf, writeBlock } from "../topics/block.ts";
+import { blockSize, dueSpansOf, writeBlock } from "../topics/block.ts";
 import type { Catalog } from "../topics/catalog.ts";
 import { mixHash1, mixHash2 } from "../dedup/dedup-hash.ts";
 import type { DedupIndex } from "../dedup/dedup.ts";
@@ -18,10 +18,10 @@ import { putDueSpan } from "../topics/due-index.ts";
 import { eventError } from "../messages/event-error.ts";
 import type { EventList } from "../messages/event-list.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
-import { appendFired } from "../topics/fired.ts";
-import { isOlder, isRemembered, progressOf } from "../dedup/known-id.ts";
-import type { Origin, StoredAt } from "../dedup/known-id.ts";
-import { findStored } from "../topics/lookup.ts";
+import { appendFiredLog } from "../topics/fired.ts";
+import { isOlderOrigin, isIdRemembered, progressOf } from "../dedup/known-id.ts";
+import type { EventOrigin, LocatedEvent } from "../dedup/known-id.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 import type { Partition } from "../topics/partition.ts";
 import { scheduleTime } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
@@ -48,13 +48,13 @@ export interface PublishHooks {
  * it, but later duplicate checks still see only the original. "replace" stores it, and later
  * duplicate checks see this event too.
  */
-export type KnownIds = "refuse" | "allow" | "replace";
+export type DuplicateIdPolicy = "refuse" | "allow" | "replace";
 
-export interface PublishHow {
+export interface PublisherOptions {
   /** The namespace of the events' topics. */
   readonly namespaceId: number;
   /** How to treat known ids. The default is "refuse". */
-  readonly knownIds?: KnownIds;
+  readonly knownIds?: DuplicateIdPolicy;
   /** A fixed partition, for republished events that must stay in their partition. */
   readonly partition?: number;
 }
@@ -92,7 +92,7 @@ export class PublishOutcome {
 }
 
 /** The events of a list that go to one partition, in order, as indexes into the list. */
-class Share implements BlockSource {
+class PartitionBatch implements BlockSource {
   partition!: Partition;
   bytes!: Buffer;
   createdAt = 0;
@@ -158,7 +158,9 @@ class Share implements BlockSource {
    */
   spans(isDue: boolean): BlockSpan[] {
     const flag = isDue ? 1 : 0;
-    return spansOf(this.count, (k) => (this.#isDue[k] === flag ? (this.#dues[k] as number) : -1));
+    return dueSpansOf(this.count, (k) =>
+      this.#isDue[k] === flag ? (this.#dues[k] as number) : -1,
+    );
   }
 
   #grow(): void {
@@ -179,14 +181,14 @@ export class Publisher {
   readonly #catalog: Catalog;
   readonly #dedup: DedupIndex;
   /** The events of the current list, grouped by partition. */
-  readonly #shares = new Map<Partition, Share>();
-  readonly #spareShares: Share[] = [];
+  readonly #shares = new Map<Partition, PartitionBatch>();
+  readonly #spareShares: PartitionBatch[] = [];
   readonly #hooks: PublishHooks;
   #wallNow = 0;
   /** The partition that all events of the current publish must use, if the caller fixed one. */
   #fixedPartition: number | undefined;
   /** An event found by the last duplicate check that has the same id, but whose id has expired. */
-  #expired: StoredAt | undefined;
+  #expired: LocatedEvent | undefined;
 
   constructor(catalog: Catalog, dedup: DedupIndex, hooks: PublishHooks) {
     this.#catalog = catalog;
@@ -198,7 +200,7 @@ export class Publisher {
    * Stores the events that are valid and not duplicates. The outcome stays valid until the next
    * publish. In-memory offsets and counters are restored if the operation is undone.
    */
-  publish(tx: Transaction, list: EventList, how: PublishHow): PublishOutcome {
+  publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome {
     const { outcome } = this;
     outcome.reset(list.count);
     this.#fixedPartition = how.partition;
@@ -219,7 +221,7 @@ export class Publisher {
   #assign(
     tx: Transaction,
     list: EventList,
-    { namespaceId, knownIds = "refuse" }: PublishHow,
+    { namespaceId, knownIds = "refuse" }: PublisherOptions,
   ): void {
     const { outcome } = this;
     let topic: Topic | undefined;
@@ -245,7 +247,7 @@ export class Publisher {
           outcome.duplicates++;
           continue;
         }
-        this.#give(tx, list, i, topic);
+        this.#assignOffset(tx, list, i, topic);
         if (knownIds === "allow") {
           // Index the event as a repeat, so that later duplicates still get the original's
           // location.
@@ -255,7 +257,7 @@ export class Publisher {
           if (isTrial) this.#unindexLater(tx, i, [hash1, hash2]);
           continue;
         }
-      } else this.#give(tx, list, i, topic);
+      } else this.#assignOffset(tx, list, i, topic);
       this.#dedup.add(hash1, hash2, outcome.partition[i] as number, outcome.offset[i] as number);
       if (isTrial) this.#unindexLater(tx, i, [hash1, hash2]);
     }
@@ -267,7 +269,7 @@ export class Publisher {
   }
 
   // oxlint-disable-next-line max-params -- called for every event: an object would be garbage
-  #give(tx: Transaction, list: EventList, i: number, topic: Topic): void {
+  #assignOffset(tx: Transaction, list: EventList, i: number, topic: Topic): void {
     const { outcome } = this;
     const priority = list.priority[i] as number;
     const first = priority === 0 ? 0 : this.#catalog.ensurePriority(tx, topic, priority);
@@ -282,7 +284,7 @@ export class Publisher {
     if (topic.isKeyless && placement !== list.hash1[i]) this.#catalog.setKeyed(tx, topic);
     let share = this.#shares.get(partition);
     if (share === undefined) {
-      share = this.#spareShares.pop() ?? new Share();
+      share = this.#spareShares.pop() ?? new PartitionBatch();
       share.begin(partition, list, tx.now);
       this.#shares.set(partition, share);
     }
@@ -298,19 +300,19 @@ export class Publisher {
   #isDuplicate(
     tx: Transaction,
     list: EventList,
-    event: { i: number; topic: Topic; hash1: number; hash2: number; knownIds: KnownIds },
+    event: { i: number; topic: Topic; hash1: number; hash2: number; knownIds: DuplicateIdPolicy },
   ): boolean {
     const { i, topic, hash1, hash2, knownIds } = event;
     const { outcome } = this;
     this.#expired = undefined;
-    let oldest: Origin | undefined;
+    let oldest: EventOrigin | undefined;
     this.#dedup.candidates(hash1, hash2, tx, (number, offset) => {
       const partition = topic.partitionAt(number);
       if (partition === undefined) return false;
       const same = this.#findSame(tx, list, { i, topic, partition, offset });
       if (same === undefined) return false;
       const origin = [same.createdAt, number, offset] as const;
-      if (!isOlder(origin, oldest)) return false;
+      if (!isOlderOrigin(origin, oldest)) return false;
       oldest = origin;
       outcome.storedAt[i] = same.at;
       outcome.partition[i] = number;
@@ -327,7 +329,7 @@ export class Publisher {
    * Removes the index entry of an expired id. A frequently reused id would otherwise pile up
    * entries.
    */
-  #retire(tx: Transaction, hashes: readonly [number, number], expired: StoredAt): void {
+  #retire(tx: Transaction, hashes: readonly [number, number], expired: LocatedEvent): void {
     const [hash1, hash2] = hashes;
     const place = { partition: expired.partition.number, offset: expired.offset };
     if (!this.#dedup.remove(hash1, hash2, place.partition, place.offset)) return;
@@ -353,12 +355,12 @@ export class Publisher {
       const order = list.bytes.compare(list.bytes, idStart, idEnd, list.idStart[j], list.idEnd[j]);
       return order === 0 ? { createdAt: tx.now, at: list.at[j] as number } : undefined;
     }
-    const stored = findStored(tx, partition, offset);
+    const stored = findStoredEvent(tx, partition, offset);
     if (stored === undefined) return undefined;
     const { bytes, createdAt } = stored;
     const order = list.bytes.compare(bytes, stored.idStart, stored.idEnd, idStart, idEnd);
     if (order !== 0) return undefined;
-    if (isRemembered(tx, { partition, offset, stored }, this.#wallNow)) {
+    if (isIdRemembered(tx, { partition, offset, stored }, this.#wallNow)) {
       // If retention removed the event, only its id and due time remain.
       return { createdAt, at: scheduleTime(bytes, stored.start, stored.end) || stored.due };
     }
@@ -367,7 +369,7 @@ export class Publisher {
   }
 
   /** The second pass: writes the block and its spans, and updates the partition's counters. */
-  #store(tx: Transaction, share: Share): void {
+  #store(tx: Transaction, share: PartitionBatch): void {
     const { outcome } = this;
     const { partition, count } = share;
     const first = partition.nextOffset;
@@ -394,7 +396,7 @@ export class Publisher {
   }
 
   /** Puts the events that are due later into the due index. */
-  #schedule(tx: Transaction, share: Share, first: number): void {
+  #schedule(tx: Transaction, share: PartitionBatch, first: number): void {
     const { partition, count, dueMin } = share;
     // Equal due times do not imply that all events wait, since shard time may lead the wall clock.
     const isOneSpan = share.sameDue && share.dueNow === 0;
@@ -412,13 +414,13 @@ export class Publisher {
   }
 
   /** Puts the events that are due already into the fired log. */
-  #fire(tx: Transaction, share: Share, first: number): void {
+  #fire(tx: Transaction, share: PartitionBatch, first: number): void {
     const { partition } = share;
     const spans = share.spans(true).map(({ due, position, count }) => {
       return { due, offset: first + position, count };
     });
     const scheduledFrom = share.atMin < tx.now ? share.atMin : 0;
-    const fired = appendFired(tx, partition, { spans, scheduledFrom });
+    const fired = appendFiredLog(tx, partition, { spans, scheduledFrom });
     tx.onDurable(() => this.#hooks.onFired(partition, fired));
   }
 }

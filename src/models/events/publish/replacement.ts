@@ -13,39 +13,39 @@ import type { EventChanges } from "../changes/event-changes.ts";
 import { eventError } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
 import type { ChangeCounts } from "../changes/event-state.ts";
-import type { Place } from "../dedup/find-event.ts";
-import type { Debounce } from "./debounce.ts";
-import { debounced, isDebounced, predecessorsAt } from "./debounce.ts";
-import type { PublishHow, PublishOutcome } from "./publish.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
+import type { DebounceOptions } from "./debounce.ts";
+import { applyDebounce, isDebounced, predecessorsAt } from "./debounce.ts";
+import type { PublisherOptions, PublishOutcome } from "./publish.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
-import type { Successors } from "./successors.ts";
+import type { SuccessorTracker } from "./successors.ts";
 
 export interface ReplacementParts {
   readonly catalog: Catalog;
   readonly changes: EventChanges;
-  readonly successors: Successors;
+  readonly successors: SuccessorTracker;
   readonly open: Iterable<Delivery>;
-  publish(tx: Transaction, list: EventList, how: PublishHow): PublishOutcome;
+  publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome;
 }
 
-export interface Replacement {
+export interface ReplacementResult {
   readonly outcome: PublishOutcome;
   /** The number of replaced events in each former state. */
   readonly replaced: ChangeCounts;
 }
 
-export interface ReplacingEvents {
+export interface ReplacementRequest {
   readonly list: EventList;
   /** The namespace of the events' topics. */
   readonly namespaceId: number;
-  /** Additional events to replace, as returned by findUnindexed(). */
-  readonly unindexed: readonly Place[];
-  readonly debounce?: Debounce;
+  /** Additional events to replace, as returned by findUnindexedEvents(). */
+  readonly unindexed: readonly EventLocation[];
+  readonly debounce?: DebounceOptions;
 }
 
 /** The topic and id of an event, and its index in the list. */
-interface Listed {
+interface ListedEvent {
   readonly topic: TopicRef;
   readonly id: string;
   readonly item: number;
@@ -54,11 +54,11 @@ interface Listed {
 /**
  * Scans for events to replace whose id was published too often for the dedup index to list them.
  */
-export async function findUnindexed(
+export async function findUnindexedEvents(
   { catalog, changes }: ReplacementParts,
   list: EventList,
   namespaceId: number,
-): Promise<Place[]> {
+): Promise<EventLocation[]> {
   const ids = new Map<string, { readonly topic: TopicRef; readonly ids: string[] }>();
   for (const { topic, id } of eventsOf(list, namespaceId)) {
     const name = JSON.stringify(topic);
@@ -66,7 +66,7 @@ export async function findUnindexed(
     if (entry === undefined) ids.set(name, { topic, ids: [id] });
     else entry.ids.push(id);
   }
-  const places: Place[] = [];
+  const places: EventLocation[] = [];
   for (const entry of ids.values()) {
     const topic = catalog.find(entry.topic);
     if (topic !== undefined) places.push(...(await changes.findRepeated(topic, entry.ids)));
@@ -75,16 +75,16 @@ export async function findUnindexed(
 }
 
 /** Publishes the list and cancels the events whose ids it repeats. */
-export function publishInPlace(
+export function publishReplacing(
   tx: Transaction,
   parts: ReplacementParts,
-  events: ReplacingEvents,
-): Replacement {
+  events: ReplacementRequest,
+): ReplacementResult {
   const { catalog, changes, publish } = parts;
   const { list, namespaceId, unindexed } = events;
   const places = [...unindexed];
-  const last = new Map<string, Listed>();
-  const superseded: Listed[] = [];
+  const last = new Map<string, ListedEvent>();
+  const superseded: ListedEvent[] = [];
   for (const event of eventsOf(list, namespaceId)) {
     const name = JSON.stringify([event.topic, event.id]);
     const earlier = last.get(name);
@@ -99,7 +99,7 @@ export function publishInPlace(
   const { stored, spared } = withDebounce(tx, parts, events);
   const replaced = changes.cancel(
     tx,
-    places.filter((place) => !spared.has(placeKey(place))),
+    places.filter((place) => !spared.has(locationKey(place))),
   );
   const outcome = publish(tx, stored, { namespaceId, knownIds: "replace" });
   changes.cancel(
@@ -116,7 +116,7 @@ export function publishInPlace(
  * Returns the events as they are to be stored, and the running events that must not be cancelled.
  * The given list gets the real due times, for the receipts.
  */
-function withDebounce(tx: Transaction, parts: ReplacementParts, events: ReplacingEvents) {
+function withDebounce(tx: Transaction, parts: ReplacementParts, events: ReplacementRequest) {
   const { list, namespaceId, debounce = {} } = events;
   const spared = new Set<Key>();
   if (!isDebounced(debounce)) return { stored: list, spared };
@@ -126,11 +126,14 @@ function withDebounce(tx: Transaction, parts: ReplacementParts, events: Replacin
     const topic = parts.catalog.ensure(tx, ref);
     const predecessors = predecessorsAt(tx, states, parts.changes.placesOf(topic, id, tx));
     const given = list.bytes.subarray(list.start[item], list.end[item]);
-    const { bytes, at, isSuccessor } = debounced(given, predecessors, { ...debounce, now: tx.now });
+    const { bytes, at, isSuccessor } = applyDebounce(given, predecessors, {
+      ...debounce,
+      now: tx.now,
+    });
     messages[item] = bytesField(1, bytes);
     list.at[item] = at;
     if (!isSuccessor) continue;
-    for (const each of predecessors) if (each.holder !== undefined) spared.add(placeKey(each));
+    for (const each of predecessors) if (each.holder !== undefined) spared.add(locationKey(each));
     tx.onApplied(() => parts.successors.check(topic, id));
   }
   const stored = new EventList();
@@ -141,12 +144,12 @@ function withDebounce(tx: Transaction, parts: ReplacementParts, events: Replacin
   return { stored, spared };
 }
 
-function placeKey({ partition, offset }: Place): Key {
+function locationKey({ partition, offset }: EventLocation): Key {
   return partition.blocksPrefix + keyU48(offset);
 }
 
 /** Yields the valid events of the list. */
-function* eventsOf(list: EventList, namespaceId: number): Generator<Listed> {
+function* eventsOf(list: EventList, namespaceId: number): Generator<ListedEvent> {
   for (let i = 0; i < list.count; i++) {
     if (list.error[i] !== eventError.none) continue;
     const name = list.bytes.toString("utf8", list.topicStart[i], list.topicEnd[i]);

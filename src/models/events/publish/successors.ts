@@ -16,13 +16,13 @@ import type { Delivery } from "../groups/group.ts";
 import type { Alarm, Sleeper } from "../timing/alarm.ts";
 import type { Catalog } from "../topics/catalog.ts";
 import { dueSpanKey, dueSpanOf } from "../topics/due-index.ts";
-import { findStored } from "../topics/lookup.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 import type { Topic } from "../topics/topic.ts";
-import { predecessorsAt, SUCCESSOR_AT } from "./debounce.ts";
+import { predecessorsAt, SUCCESSOR_DUE_TIME } from "./debounce.ts";
 
 const WRITE_AGAIN_MS = 1000;
 
-export interface SuccessorsParts {
+export interface SuccessorTrackerParts {
   readonly shard: Shard;
   readonly alarm: Alarm;
   readonly catalog: Catalog;
@@ -30,22 +30,22 @@ export interface SuccessorsParts {
   readonly open: Iterable<Delivery>;
 }
 
-export class Successors implements Sleeper {
-  readonly #parts: SuccessorsParts;
+export class SuccessorTracker implements Sleeper {
+  readonly #parts: SuccessorTrackerParts;
   readonly #waitingFor = new Map<Delivery, Set<string>>();
   #unchecked: { readonly topic: Topic; readonly id: string }[] = [];
 
-  constructor(parts: SuccessorsParts) {
+  constructor(parts: SuccessorTrackerParts) {
     this.#parts = parts;
   }
 
   load(view: ReadView, topic: Topic): void {
     for (const partition of topic.partitions) {
-      const start = dueSpanKey(partition, SUCCESSOR_AT, 0);
-      for (const row of view.range(start, dueSpanKey(partition, SUCCESSOR_AT + 1, 0))) {
+      const start = dueSpanKey(partition, SUCCESSOR_DUE_TIME, 0);
+      for (const row of view.range(start, dueSpanKey(partition, SUCCESSOR_DUE_TIME + 1, 0))) {
         const { offset, count } = dueSpanOf(row);
         for (let at = offset; at < offset + count; at++) {
-          const { bytes, idStart, idEnd } = must(findStored(view, partition, at));
+          const { bytes, idStart, idEnd } = must(findStoredEvent(view, partition, at));
           this.check(topic, bytes.toString("utf8", idStart, idEnd));
         }
       }

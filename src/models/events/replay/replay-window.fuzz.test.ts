@@ -5,7 +5,7 @@ import { EventsShard } from "../../../../test/support/events-shard.ts";
 import { positionBefore } from "../changes/pending-merge.ts";
 import type { TimePosition } from "../changes/pending-merge.ts";
 import { ReplayRange } from "./replay-range.ts";
-import { findWindow } from "./replay-window.ts";
+import { findReplayWindow } from "./replay-window.ts";
 import type { WindowLimits } from "./replay-window.ts";
 import { ReplayZones } from "./replay-zones.ts";
 import type { ZoneLimits } from "./replay-zones.ts";
@@ -55,7 +55,11 @@ async function readAll(
   const zones = new ReplayZones(range, zoneLimits);
   let position: TimePosition | undefined = positionBefore(range.from);
   while (position !== undefined) {
-    const steps = findWindow(db.shard.durable, { range, zones, limits: windowLimits }, position);
+    const steps = findReplayWindow(
+      db.shard.durable,
+      { range, zones, limits: windowLimits },
+      position,
+    );
     let step = steps.next();
     while (step.done !== true) step = steps.next();
     const window = step.value;
@@ -70,7 +74,7 @@ async function readAll(
   return told;
 }
 
-test("findWindow() returns every event once and in order, however small the limits", async () => {
+test("findReplayWindow() returns every event once and in order, however small the limits", async () => {
   const span = fc.tuple(fc.integer({ min: -3000, max: 3000 }), fc.nat(6000), fc.nat(40));
   await fc.assert(
     fc.asyncProperty(

@@ -23,9 +23,9 @@ import type { TimePosition } from "../changes/pending-merge.ts";
 import { mergePending, positionBefore } from "../changes/pending-merge.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { ReplayRange } from "./replay-range.ts";
-import type { ReplayZones, Zone } from "./replay-zones.ts";
-import type { NumberedSpan } from "./span-set.ts";
-import { isBefore, SpanSet } from "./span-set.ts";
+import type { ReplayZones, ReplayZone } from "./replay-zones.ts";
+import type { PartitionDueSpan } from "./span-set.ts";
+import { isSpanBefore, SpanSet } from "./span-set.ts";
 import type { DueSpan } from "../topics/due-span.ts";
 import { scheduleTime } from "../messages/schedule-time.ts";
 
@@ -49,7 +49,7 @@ export const windowLimits: WindowLimits = Object.freeze({
 const SPANS_PER_STEP = 2048;
 
 /** Events with consecutive offsets and the same schedule time, which is called `due`. */
-export interface ReplaySpan extends NumberedSpan {
+export interface ReplaySpan extends PartitionDueSpan {
   /**
    * Whether the span came from the due index, so that its events may have been rescheduled since.
    */
@@ -62,13 +62,13 @@ export class ReplayWindow {
   readonly next: TimePosition | undefined;
   readonly #fired: SpanSet;
   /** The spans from the due index, in replay order. */
-  readonly #pending: readonly NumberedSpan[];
+  readonly #pending: readonly PartitionDueSpan[];
   #pendingAt = 0;
   /** The events that were rescheduled to a later time after the window was built. */
-  readonly #moved = new Heap<NumberedSpan>(isBefore);
+  readonly #moved = new Heap<PartitionDueSpan>(isSpanBefore);
 
   constructor(
-    spans: { readonly fired: SpanSet; readonly pending: readonly NumberedSpan[] },
+    spans: { readonly fired: SpanSet; readonly pending: readonly PartitionDueSpan[] },
     next: TimePosition | undefined,
   ) {
     this.#fired = spans.fired;
@@ -82,8 +82,8 @@ export class ReplayWindow {
   }
 
   /** Adds an event that was moved to a later time, unless the next window will have it. */
-  addMoved(span: NumberedSpan): void {
-    if (this.next === undefined || !isBehind(span, this.next)) this.#moved.push(span);
+  addMoved(span: PartitionDueSpan): void {
+    if (this.next === undefined || !startsAfter(span, this.next)) this.#moved.push(span);
   }
 
   /** Removes and returns the earliest span. */
@@ -99,22 +99,22 @@ export class ReplayWindow {
     return { ...span, isPending: true };
   }
 
-  #earliest(): NumberedSpan | undefined {
+  #earliest(): PartitionDueSpan | undefined {
     let first = this.#fired.peek();
     for (const other of [this.#pending[this.#pendingAt], this.#moved.peek()]) {
-      if (other !== undefined && (first === undefined || isBefore(other, first))) first = other;
+      if (other !== undefined && (first === undefined || isSpanBefore(other, first))) first = other;
     }
     return first;
   }
 }
 
 /** Returns whether the span starts after the position. */
-function isBehind(span: NumberedSpan, position: TimePosition): boolean {
-  return isBefore({ ...position, count: 0 }, span);
+function startsAfter(span: PartitionDueSpan, position: TimePosition): boolean {
+  return isSpanBefore({ ...position, count: 0 }, span);
 }
 
 /** Returns the position of the span's last event. */
-function endOf({ due, partition, offset, count }: NumberedSpan): TimePosition {
+function endOf({ due, partition, offset, count }: PartitionDueSpan): TimePosition {
   return { due, partition, offset: offset + count - 1 };
 }
 
@@ -128,7 +128,7 @@ export interface ReplayPlan {
 /**
  * Builds the window that follows `after`. The generator pauses often, so `view` must be a snapshot.
  */
-export function* findWindow(
+export function* findReplayWindow(
   view: ReadView,
   source: ReplayPlan,
   after: TimePosition,
@@ -138,11 +138,11 @@ export function* findWindow(
   const fired = new SpanSet(limits.spansMax);
   const reading = { range, fired, after, spansMin: limits.spansMin };
   let next = yield* readZones(view, zones.inOrder(after.due), reading);
-  const pending: NumberedSpan[] = [];
+  const pending: PartitionDueSpan[] = [];
   let left = limits.pendingMax;
   for (const { partition, due, offset, count } of mergePending(view, range.partitions, after)) {
     const span = { partition: partition.number, due, offset, count };
-    if (due >= range.to || (next !== undefined && isBehind(span, next))) break;
+    if (due >= range.to || (next !== undefined && startsAfter(span, next))) break;
     const cut = range.cut(partition, span);
     if (cut !== undefined) pending.push({ ...span, offset: cut.offset, count: cut.count });
     if (--left > 0) continue;
@@ -166,7 +166,7 @@ interface ZoneReading {
  */
 function* readZones(
   view: ReadView,
-  zones: readonly Zone[],
+  zones: readonly ReplayZone[],
   reading: ZoneReading,
 ): Generator<undefined, TimePosition | undefined> {
   const { fired, spansMin } = reading;
@@ -190,7 +190,7 @@ function* readZones(
  */
 function* readZone(
   view: ReadView,
-  zone: Zone,
+  zone: ReplayZone,
   state: { readonly reading: ZoneReading; readonly steps: number },
 ): Generator<undefined, number> {
   const { partition } = zone;

@@ -33,7 +33,7 @@ export interface ZoneLimits {
 
 export const zoneLimits: ZoneLimits = Object.freeze({ zonesMax: 8192, zoneSpansMax: 4096 });
 
-export interface Zone {
+export interface ReplayZone {
   readonly partition: Partition;
   /** The range of sequence numbers that the zone covers. */
   readonly start: number;
@@ -47,7 +47,7 @@ export interface Zone {
 export class ReplayZones {
   readonly #range: ReplayRange;
   /** The zones of each partition, ordered by sequence number. */
-  readonly #zones = new Map<Partition, Zone[]>();
+  readonly #zones = new Map<Partition, ReplayZone[]>();
   /** The sequence number up to which each partition's fired log was read. */
   readonly #read = new Map<Partition, number>();
   readonly #zonesMax: number;
@@ -82,8 +82,8 @@ export class ReplayZones {
   }
 
   /** Discards the zones that end before `time`, and returns the others sorted by start time. */
-  inOrder(time: number): Zone[] {
-    const left: Zone[] = [];
+  inOrder(time: number): ReplayZone[] {
+    const left: ReplayZone[] = [];
     for (const [partition, zones] of this.#zones) {
       const kept = zones.filter((zone) => zone.to >= time);
       this.#count -= zones.length - kept.length;
@@ -117,7 +117,7 @@ export class ReplayZones {
   }
 
   /** Returns the zone to which the row belongs, starting a new zone if the last is full. */
-  #open(partition: Partition, [key]: Row): Zone {
+  #open(partition: Partition, [key]: Row): ReplayZone {
     let zones = this.#zones.get(partition);
     if (zones === undefined) this.#zones.set(partition, (zones = []));
     const last = zones.at(-1);
@@ -135,9 +135,9 @@ export class ReplayZones {
     this.#zoneSpans *= 2;
     this.#count = 0;
     for (const [partition, zones] of this.#zones) {
-      const merged: Zone[] = [];
+      const merged: ReplayZone[] = [];
       for (let i = 0; i < zones.length; i += 2) {
-        const zone = zones[i] as Zone;
+        const zone = zones[i] as ReplayZone;
         const next = zones[i + 1];
         if (next !== undefined) {
           zone.end = next.end;

@@ -25,7 +25,7 @@ import type { TimePosition } from "../changes/pending-merge.ts";
 import { positionBefore } from "../changes/pending-merge.ts";
 import type { ReplayRange } from "./replay-range.ts";
 import type { ReplayPlan, ReplaySpan, ReplayWindow } from "./replay-window.ts";
-import { findWindow, windowLimits } from "./replay-window.ts";
+import { findReplayWindow, windowLimits } from "./replay-window.ts";
 import { ReplayZones } from "./replay-zones.ts";
 
 /** The limits on the events and bytes that are read ahead in one slice. */
@@ -69,7 +69,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
   #sliceTime = 0;
   #sliceAt = 0;
   /** The number of offsets read since the replay last yielded to the event loop. */
-  #sinceTurn = 0;
+  #sinceYield = 0;
   #start: { readonly monotonic: number; readonly time: number } | undefined;
   #isEnded = false;
   #failure: CronosError | undefined;
@@ -130,7 +130,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
     try {
       waiting.add(this);
       while (!this.#isEnded && !this.#sliceHasMore) {
-        if (this.#left <= 0 || !(await this.#readOn())) this.#isEnded = true;
+        if (this.#left <= 0 || !(await this.#readNext())) this.#isEnded = true;
       }
       if (!this.#isEnded && this.#speed > 0) await this.#waitForPace();
     } catch (error) {
@@ -153,7 +153,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
   }
 
   /** Reads the next slice or the next window. Returns false at the end of the replay. */
-  async #readOn(): Promise<boolean> {
+  async #readNext(): Promise<boolean> {
     const { clock, reads } = this.#source;
     if (this.#span === undefined && this.#window?.isEmpty !== false) {
       if (this.#position === undefined) return false;
@@ -161,8 +161,8 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
       return true;
     }
     // Yield, so that a consumer that is always ready does not block the event loop.
-    if (this.#sinceTurn >= SLICE_EVENTS) {
-      this.#sinceTurn = 0;
+    if (this.#sinceYield >= SLICE_EVENTS) {
+      this.#sinceYield = 0;
       await new Promise<void>((resolve) => clock.soon(resolve));
     }
     reads.checkOpen();
@@ -172,7 +172,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
 
   async #readWindow(after: TimePosition): Promise<void> {
     const window = await this.#source.reads.run(async (view, pause) => {
-      const steps = findWindow(view, this.#plan, after);
+      const steps = findReplayWindow(view, this.#plan, after);
       for (;;) {
         const step = steps.next();
         if (step.done === true) return step.value;
@@ -191,10 +191,10 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
     const slice: ReplayedEvent[] = [];
     let bytes = 0;
     let block: Block | undefined;
-    while (slice.length < eventsMax && bytes < SLICE_BYTES && this.#sinceTurn < SLICE_EVENTS) {
+    while (slice.length < eventsMax && bytes < SLICE_BYTES && this.#sinceYield < SLICE_EVENTS) {
       const span = this.#currentSpan();
       if (span === undefined) break;
-      this.#sinceTurn++;
+      this.#sinceYield++;
       const offset = this.#nextOffset++;
       const partition = this.#plan.range.partition(span.partition);
       if (offset === span.offset || block === undefined || offset >= block.endOffset) {
@@ -210,7 +210,7 @@ export class Replay implements AsyncIterableIterator<ReplayedEvent> {
       const { createdAt } = block;
       slice.push({ bytes: event, partition: partition.number, offset, createdAt });
       bytes += event.length;
-      if (bytes >= SLICE_BYTES) this.#sinceTurn = SLICE_EVENTS;
+      if (bytes >= SLICE_BYTES) this.#sinceYield = SLICE_EVENTS;
       this.#sliceTime = span.due;
     }
     this.#slice = slice;

@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import type { NumberedSpan } from "./span-set.ts";
-import { isBefore, SpanSet } from "./span-set.ts";
+import type { PartitionDueSpan } from "./span-set.ts";
+import { isSpanBefore, SpanSet } from "./span-set.ts";
 
-const span: fc.Arbitrary<NumberedSpan> = fc
+const span: fc.Arbitrary<PartitionDueSpan> = fc
   .tuple(fc.nat(20), fc.nat(3), fc.nat(1000))
   .map(([due, partition, offset]) => ({ due, partition, offset, count: 1 }));
 
-function sorted(spans: readonly NumberedSpan[]): NumberedSpan[] {
-  return spans.toSorted((a, b) => (isBefore(a, b) ? -1 : 1));
+function sorted(spans: readonly PartitionDueSpan[]): PartitionDueSpan[] {
+  return spans.toSorted((a, b) => (isSpanBefore(a, b) ? -1 : 1));
 }
 
-function takeAll(set: SpanSet): NumberedSpan[] {
-  const taken: NumberedSpan[] = [];
+function takeAll(set: SpanSet): PartitionDueSpan[] {
+  const taken: PartitionDueSpan[] = [];
   for (let next = set.pop(); next !== undefined; next = set.pop()) taken.push(next);
   return taken;
 }
@@ -27,7 +27,7 @@ test("SpanSet keeps the earliest spans, reports its bound, and returns them in o
       const { bound } = set;
       const expected = sorted(all);
       const complete =
-        bound === undefined ? expected : expected.filter((each) => !isBefore(bound, each));
+        bound === undefined ? expected : expected.filter((each) => !isSpanBefore(bound, each));
       assert.ok(set.size <= 2 * keptMax);
       assert.ok(bound === undefined || complete.length >= keptMax);
       assert.equal(set.countBefore(due), complete.filter((each) => each.due < due).length);
@@ -35,7 +35,7 @@ test("SpanSet keeps the earliest spans, reports its bound, and returns them in o
       set.order(next);
       assert.deepEqual(
         takeAll(set),
-        complete.filter((each) => !isBefore({ ...next, count: 1 }, each)),
+        complete.filter((each) => !isSpanBefore({ ...next, count: 1 }, each)),
       );
     }),
     { numRuns: 50 },

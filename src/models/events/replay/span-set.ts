@@ -14,7 +14,7 @@ import type { TimePosition } from "../changes/pending-merge.ts";
 const CAPACITY_MIN = 1024;
 
 /** A due span together with its partition number. */
-export interface NumberedSpan {
+export interface PartitionDueSpan {
   readonly due: number;
   readonly partition: number;
   readonly offset: number;
@@ -28,7 +28,7 @@ export class SpanSet {
   #count = new Uint32Array(CAPACITY_MIN);
   #partition = new Uint16Array(CAPACITY_MIN);
   #size = 0;
-  #bound: NumberedSpan | undefined;
+  #bound: PartitionDueSpan | undefined;
   #isOrdered = false;
 
   /** Keeps at least `keptMax` spans, at most twice as many. */
@@ -41,14 +41,14 @@ export class SpanSet {
   }
 
   /** The span after which later spans were dropped, or undefined if none were dropped. */
-  get bound(): NumberedSpan | undefined {
+  get bound(): PartitionDueSpan | undefined {
     return this.#bound;
   }
 
-  add(span: NumberedSpan): void {
+  add(span: PartitionDueSpan): void {
     assert(!this.#isOrdered, "Spans must be added before they are put in order");
     const bound = this.#bound;
-    if (bound !== undefined && !isBefore(span, bound)) return;
+    if (bound !== undefined && !isSpanBefore(span, bound)) return;
     if (this.#size >= 2 * this.#keptMax) {
       this.#keepNearest();
       this.add(span);
@@ -74,12 +74,12 @@ export class SpanSet {
   }
 
   /** Returns the earliest span of an ordered set. */
-  peek(): NumberedSpan | undefined {
+  peek(): PartitionDueSpan | undefined {
     return this.#size === 0 ? undefined : this.#span(0);
   }
 
   /** Removes the earliest span of an ordered set. */
-  pop(): NumberedSpan | undefined {
+  pop(): PartitionDueSpan | undefined {
     assert(this.#isOrdered, "Spans must be in order before they are taken");
     const first = this.peek();
     if (first === undefined) return undefined;
@@ -88,7 +88,7 @@ export class SpanSet {
     return first;
   }
 
-  #span(i: number): NumberedSpan {
+  #span(i: number): PartitionDueSpan {
     return {
       due: this.#due[i] as number,
       partition: this.#partition[i] as number,
@@ -97,7 +97,7 @@ export class SpanSet {
     };
   }
 
-  #put(i: number, span: NumberedSpan): void {
+  #put(i: number, span: PartitionDueSpan): void {
     this.#due[i] = span.due;
     this.#partition[i] = span.partition;
     this.#offset[i] = span.offset;
@@ -112,7 +112,7 @@ export class SpanSet {
   }
 
   /** Returns whether the span at index `i` sorts before `span`. */
-  #isBefore(i: number, span: NumberedSpan): boolean {
+  #isBefore(i: number, span: PartitionDueSpan): boolean {
     const due = this.#due[i] as number;
     if (due !== span.due) return due < span.due;
     const partition = this.#partition[i] as number;
@@ -165,7 +165,7 @@ export class SpanSet {
   }
 
   /** Sifts `span` down the heap, starting at the free index `start`. */
-  #sink(start: number, span: NumberedSpan): void {
+  #sink(start: number, span: PartitionDueSpan): void {
     let at = start;
     for (;;) {
       let child = 2 * at + 1;
@@ -204,7 +204,7 @@ export class SpanSet {
 }
 
 /** Returns whether `a` sorts before `b` by (due time, partition, offset). */
-export function isBefore(a: NumberedSpan, b: NumberedSpan): boolean {
+export function isSpanBefore(a: PartitionDueSpan, b: PartitionDueSpan): boolean {
   if (a.due !== b.due) return a.due < b.due;
   if (a.partition !== b.partition) return a.partition < b.partition;
   return a.offset < b.offset;

@@ -16,7 +16,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { EventChanges } from "../changes/event-changes.ts";
 import type { EventState } from "../changes/event-state.ts";
 import { isUnfinished } from "../changes/event-state.ts";
-import type { Place } from "../dedup/find-event.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import { topicRef } from "../messages/topic-ref.ts";
 import type { Alarm, Sleeper } from "../timing/alarm.ts";
 import type { Catalog } from "../topics/catalog.ts";
@@ -26,18 +26,18 @@ import type { BatchRow, ChildLink, ChildName } from "./batch-rows.ts";
 import {
   batchKeys,
   batchTasksPrefix,
-  CHUNK_CHILDREN,
-  isJoined,
+  CHILDREN_PER_CHUNK,
+  allChildrenEnded,
   readJsonRow,
 } from "./batch-rows.ts";
-import type { Outbox, Sweep } from "./outbox.ts";
+import type { Outbox, BatchSweepRequest } from "./outbox.ts";
 
 /** The time in a sweep task's key. It is 0, so that sweeps are due immediately. */
 const SWEEP_AT = 0;
 const EXPIRY_CHECK_MS = { min: 60_000, max: 86_400_000 };
 const WRITE_AGAIN_MS = 1000;
 
-export interface BatchKeeperParts {
+export interface BatchMaintenanceParts {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly alarm: Alarm;
@@ -48,12 +48,12 @@ export interface BatchKeeperParts {
   stateOf(tip: ReadView, topic: Topic, id: string): EventState | undefined;
 }
 
-export class BatchKeeper implements Sleeper {
-  readonly #parts: BatchKeeperParts;
+export class BatchMaintenance implements Sleeper {
+  readonly #parts: BatchMaintenanceParts;
   #nextAt = Number.POSITIVE_INFINITY;
   #isRunning = false;
 
-  constructor(parts: BatchKeeperParts) {
+  constructor(parts: BatchMaintenanceParts) {
     this.#parts = parts;
   }
 
@@ -107,7 +107,7 @@ export class BatchKeeper implements Sleeper {
         join: { topic, id },
       } = batch;
       this.#parts.outbox.send(tx, { kind: "probe", namespaceId, topic, id, number });
-    } else if (!isJoined(batch) && this.#sweep(tx, batch, task.chunk)) {
+    } else if (!allChildrenEnded(batch) && this.#sweep(tx, batch, task.chunk)) {
       tx.put(task.key, jsonValue(task.chunk + 1));
     }
     return true;
@@ -120,25 +120,25 @@ export class BatchKeeper implements Sleeper {
   #sweep(tx: Transaction, batch: BatchRow, chunk: number): boolean {
     const { namespaceId, number, lastTopicId } = batch;
     const names = readJsonRow<ChildName[]>(tx, batchKeys.chunk(number, chunk)) ?? [];
-    const byTopic = new Map<string, Sweep["children"][number][]>();
+    const byTopic = new Map<string, BatchSweepRequest["children"][number][]>();
     for (const [at, [topic, id]] of names.entries()) {
-      const index = chunk * CHUNK_CHILDREN + at;
+      const index = chunk * CHILDREN_PER_CHUNK + at;
       if (tx.get(batchKeys.end(number, index)) === undefined) pushTo(byTopic, topic, [index, id]);
     }
     const sweep = { number, lastTopicId, cancels: batch.cancelsRest && batch.dead > 0 };
     for (const [topic, children] of byTopic) {
       this.#parts.outbox.send(tx, { kind: "sweep", namespaceId, topic, children, ...sweep });
     }
-    return (chunk + 1) * CHUNK_CHILDREN < batch.total;
+    return (chunk + 1) * CHILDREN_PER_CHUNK < batch.total;
   }
 
   /**
    * Handles a sweep on the topic's shard: reports missing children, and cancels the rest if asked.
    */
-  sweepTopic(tx: Transaction, topic: Topic | undefined, sweep: Sweep): void {
+  sweepTopic(tx: Transaction, topic: Topic | undefined, sweep: BatchSweepRequest): void {
     const { changes, stateOf, outbox } = this.#parts;
     const { number, lastTopicId = 0 } = sweep;
-    const cancelled: Place[] = [];
+    const cancelled: EventLocation[] = [];
     for (const [index, id] of sweep.children) {
       const key = batchKeys.link(topic?.id ?? 0, id);
       const isLinked = readJsonRow<ChildLink>(tx, key)?.[0] === number;

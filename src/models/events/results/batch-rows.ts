@@ -4,7 +4,7 @@
  *   —                                  the last batch number
  *   0  namespace u32, id text          the batch's number
  *   1  number u48                      BatchRow
- *   1  number u48, 0, chunk u32        [topic, id] of CHUNK_CHILDREN children
+ *   1  number u48, 0, chunk u32        [topic, id] of CHILDREN_PER_CHUNK children
  *   1  number u48, 1, index u32        ChildEnd
  *   2  time u48, number u48            a task of batch-keeper.ts: the next chunk
  *
@@ -17,7 +17,7 @@ import { keyText, keyU32, keyU48, keyU8 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { batchChildPrefix, batchPrefix, readJson } from "../topics/rows.ts";
 
-export const CHUNK_CHILDREN = 500;
+export const CHILDREN_PER_CHUNK = 500;
 
 /** How many children of a batch have ended, and how. */
 export interface BatchState {
@@ -73,7 +73,7 @@ export function findBatch(view: ReadView, namespaceId: number, id: string): Batc
   return number === undefined ? undefined : readJsonRow(view, batchKeys.batch(number));
 }
 
-export function isJoined({ total, done, dead, cancelled }: BatchState): boolean {
+export function allChildrenEnded({ total, done, dead, cancelled }: BatchState): boolean {
   return done + dead + cancelled === total;
 }
 
@@ -88,11 +88,11 @@ export interface BatchChild extends Omit<ChildEnd, "state"> {
 export function* readChildren(view: ReadView, batch: BatchRow, from: number): Iterable<BatchChild> {
   let names: readonly ChildName[] | undefined;
   for (let index = from; index < batch.total; index++) {
-    if (names === undefined || index % CHUNK_CHILDREN === 0) {
-      const key = batchKeys.chunk(batch.number, Math.floor(index / CHUNK_CHILDREN));
+    if (names === undefined || index % CHILDREN_PER_CHUNK === 0) {
+      const key = batchKeys.chunk(batch.number, Math.floor(index / CHILDREN_PER_CHUNK));
       names = must(readJsonRow<ChildName[]>(view, key));
     }
-    const [topic, id] = must(names[index % CHUNK_CHILDREN]);
+    const [topic, id] = must(names[index % CHILDREN_PER_CHUNK]);
     const end = readJsonRow<ChildEnd>(view, batchKeys.end(batch.number, index));
     yield { topic, id, state: "unfinished", ...end };
   }

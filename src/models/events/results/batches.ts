@@ -2,8 +2,8 @@
  * Implements batches. A batch consists of child events and a *join*: an event that becomes due when
  * all children have ended.
  *
- * The join is published together with the children, but held (HELD_AT). So permissions, quotas and
- * its id are checked at the start, and nothing can reject it when the last child ends.
+ * The join is published together with the children, but held (HELD_EVENT_DUE_TIME). So permissions,
+ * quotas and its id are checked at the start, and nothing can reject it when the last child ends.
  *
  * With several shards, a batch's rows are on the meta shard, and the links of its children are
  * stored with their topics. The two sides exchange the messages of outbox.ts.
@@ -12,23 +12,23 @@ import { must } from "../../../base/assert.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { DelayedFields, EventFields } from "../messages/event-encoder.ts";
-import { timedEvent } from "../messages/event-encoder.ts";
+import type { DelayedEventFields, EventFields } from "../messages/event-encoder.ts";
+import { withAbsoluteTime } from "../messages/event-encoder.ts";
 import { eventError } from "../messages/event-error.ts";
 import { EventList } from "../messages/event-list.ts";
-import { HELD_AT } from "../messages/schedule-time.ts";
+import { HELD_EVENT_DUE_TIME } from "../messages/schedule-time.ts";
 import { topicRef } from "../messages/topic-ref.ts";
-import type { PublishHow, PublishOutcome } from "../publish/publish.ts";
-import { findStored } from "../topics/lookup.ts";
+import type { PublisherOptions, PublishOutcome } from "../publish/publish.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 import { jsonValue, prefixEnd, readJson } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
-import { BatchKeeper } from "./batch-keeper.ts";
-import type { BatchKeeperParts } from "./batch-keeper.ts";
+import { BatchMaintenance } from "./batch-keeper.ts";
+import type { BatchMaintenanceParts } from "./batch-keeper.ts";
 import type { BatchRow, BatchState, ChildEnd, ChildLink, ChildName } from "./batch-rows.ts";
-import { batchKeys, CHUNK_CHILDREN, isJoined, readJsonRow } from "./batch-rows.ts";
+import { batchKeys, CHILDREN_PER_CHUNK, allChildrenEnded, readJsonRow } from "./batch-rows.ts";
 import type { OutboxMessage } from "./outbox.ts";
 
-type NewEvent = EventFields | DelayedFields;
+type NewEvent = EventFields | DelayedEventFields;
 
 export interface NewBatch {
   readonly namespaceId: number;
@@ -46,7 +46,7 @@ interface Publishing {
   readonly isDecided?: boolean;
 }
 
-export interface NewChildren extends Publishing {
+export interface NewBatchChildren extends Publishing {
   /** The number that identifies the batch. */
   readonly number: number;
   readonly events: readonly NewEvent[];
@@ -59,24 +59,24 @@ export interface BatchRecord extends Omit<BatchRow, keyof BatchState> {
 }
 
 export function batchRecord(batch: NewBatch, number: number, now: number): BatchRecord {
-  const { topic, id, at } = timedEvent(batch.join, now);
+  const { topic, id, at } = withAbsoluteTime(batch.join, now);
   const children = batch.children.map((child): ChildName => [child.topic, child.id]);
   return { ...batch, number, children, join: { topic, id, at } };
 }
 
-export interface BatchesParts extends BatchKeeperParts {
-  publish(tx: Transaction, list: EventList, how: PublishHow): PublishOutcome;
+export interface BatchesParts extends BatchMaintenanceParts {
+  publish(tx: Transaction, list: EventList, how: PublisherOptions): PublishOutcome;
 }
 
 export class Batches {
-  readonly keeper: BatchKeeper;
+  readonly keeper: BatchMaintenance;
   readonly #parts: BatchesParts;
   readonly #list = new EventList();
   #lastNumber = 0;
 
   constructor(parts: BatchesParts) {
     this.#parts = parts;
-    this.keeper = new BatchKeeper(parts);
+    this.keeper = new BatchMaintenance(parts);
   }
 
   /**
@@ -100,9 +100,9 @@ export class Batches {
     return (this.#lastNumber = Math.max(this.#lastNumber, storedNumber(view)) + 1);
   }
 
-  addChildren(tx: Transaction, { number, events, indexes, ...how }: NewChildren): void {
-    for (let from = 0; from < events.length; from += CHUNK_CHILDREN) {
-      const chunk = events.slice(from, from + CHUNK_CHILDREN);
+  addChildren(tx: Transaction, { number, events, indexes, ...how }: NewBatchChildren): void {
+    for (let from = 0; from < events.length; from += CHILDREN_PER_CHUNK) {
+      const chunk = events.slice(from, from + CHILDREN_PER_CHUNK);
       const topics = this.#publish(tx, chunk, how);
       for (const [at, child] of chunk.entries()) {
         const key = batchKeys.link(must(topics.get(child.topic)).id, child.id);
@@ -115,7 +115,7 @@ export class Batches {
 
   addJoin(tx: Transaction, { event, ...how }: Publishing & { readonly event: NewEvent }): void {
     const { topic, id, payload, meta = {}, priority = 0 } = event;
-    this.#publish(tx, [{ topic, id, at: HELD_AT, payload, meta, priority }], how);
+    this.#publish(tx, [{ topic, id, at: HELD_EVENT_DUE_TIME, payload, meta, priority }], how);
   }
 
   record(tx: Transaction, { children, ...batch }: BatchRecord): void {
@@ -124,9 +124,9 @@ export class Batches {
     if (tx.get(name) !== undefined) throw new CronosError("ALREADY_EXISTS", `Batch ${id} exists`);
     tx.put(batchKeys.counter, jsonValue(Math.max(number, storedNumber(tx))));
     tx.put(name, jsonValue(number));
-    for (let from = 0; from < children.length; from += CHUNK_CHILDREN) {
-      const names = children.slice(from, from + CHUNK_CHILDREN);
-      tx.put(batchKeys.chunk(number, from / CHUNK_CHILDREN), jsonValue(names));
+    for (let from = 0; from < children.length; from += CHILDREN_PER_CHUNK) {
+      const names = children.slice(from, from + CHILDREN_PER_CHUNK);
+      tx.put(batchKeys.chunk(number, from / CHILDREN_PER_CHUNK), jsonValue(names));
     }
     const counts = { total: children.length, done: 0, dead: 0, cancelled: 0 };
     this.#store(tx, { ...batch, ...counts, lastTopicId: this.#parts.catalog.lastTopicId(tx) });
@@ -171,7 +171,7 @@ export class Batches {
     if (batch === undefined) return;
     if (message.kind === "ended") this.#count(tx, batch, message);
     else if (message.kind === "probed") keeper.probed(tx, batch, message.isKnown);
-    else if (!isJoined(batch)) keeper.planSweep(tx, batch.number);
+    else if (!allChildrenEnded(batch)) keeper.planSweep(tx, batch.number);
   }
 
   #count(tx: Transaction, batch: BatchRow, { index, end }: { index: number; end: ChildEnd }): void {
@@ -187,7 +187,7 @@ export class Batches {
 
   #store(tx: Transaction, batch: BatchRow): void {
     tx.put(batchKeys.batch(batch.number), jsonValue(batch));
-    if (!isJoined(batch)) return;
+    if (!allChildrenEnded(batch)) return;
     this.#parts.outbox.send(tx, { kind: "release", namespaceId: batch.namespaceId, ...batch.join });
     this.keeper.planExpiry(tx, batch);
   }
@@ -197,7 +197,7 @@ export class Batches {
     const places = changes.placesOf(topic, join.id, tx);
     // An operator may have cancelled the join, or run it early.
     const held = places.filter(({ partition, offset }) => {
-      return findStored(tx, partition, offset)?.due === HELD_AT;
+      return findStoredEvent(tx, partition, offset)?.due === HELD_EVENT_DUE_TIME;
     });
     const at = Math.max(join.at, Math.min(clock.now(), tx.now));
     changes.changeAt(tx, held, { kind: "reschedule", at });

@@ -4,7 +4,7 @@ import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import { dayMs, openLibrary, quietly } from "../../../../test/support/library-database.ts";
 import { TopicShards } from "../../../../test/support/spread-topics.ts";
 import { must } from "../../../base/assert.ts";
-import { idOf } from "../messages/stored-event.ts";
+import { eventIdOf } from "../messages/stored-event.ts";
 import { resultKey } from "../topics/rows.ts";
 
 const event = { topic: "t", id: "a", payload: "x" };
@@ -83,7 +83,7 @@ test("results and waits follow a topic that is divided among shards", async (t) 
   );
   const { inbox } = await world.subscribe({ topic: "t", group: "g", credits: 8, batchSize: 1 });
   for (const { deliveryId, events } of inbox.deliveries) {
-    const result = idOf(must(events[0]).bytes);
+    const result = eventIdOf(must(events[0]).bytes);
     await world.done(world.events.reportProgress(deliveryId, "half"));
     await world.done(world.events.settleEncoded(deliveryId, { ok: true, result }));
   }

@@ -11,18 +11,18 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { ChangedEvent } from "../changes/event-changes.ts";
 import type { EventState } from "../changes/event-state.ts";
-import { heaviest, isUnfinished } from "../changes/event-state.ts";
+import { combineGroupStates, isUnfinished } from "../changes/event-state.ts";
 import { FiredStates, isPending } from "../changes/fired-states.ts";
-import type { PendingChange } from "../changes/pending-changes.ts";
-import type { Place } from "../dedup/find-event.ts";
+import type { EventChange } from "../changes/pending-changes.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import type { Groups } from "../groups/groups.ts";
 import type { FailedEvent } from "../groups/retry.ts";
-import { decodeFailed, ERROR_BYTES_MAX } from "../groups/retry.ts";
-import { idOf } from "../messages/stored-event.ts";
+import { decodeFailedEvent, ERROR_BYTES_MAX } from "../groups/retry.ts";
+import { eventIdOf } from "../messages/stored-event.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import { topicRef } from "../messages/topic-ref.ts";
-import { findStored } from "../topics/lookup.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 import { deadLetterKey } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
 import { Batches } from "./batches.ts";
@@ -61,7 +61,7 @@ export interface ResultsParts extends Omit<BatchesParts, "stateOf" | "outbox"> {
   warn(message: string): void;
 }
 
-interface Acknowledged extends Place {
+interface Acknowledged extends EventLocation {
   readonly count: number;
   readonly result: string | undefined;
 }
@@ -100,7 +100,7 @@ export class EventResults {
     const { partition, result } = events;
     const { hasBatches = false } = group.topic.jobs;
     const isOfInterest = hasBatches || result !== undefined || this.waiters.has(partition);
-    if (!isOfInterest || !this.#decides(group)) return;
+    if (!isOfInterest || !this.#determinesResult(group)) return;
     for (let { offset } = events; offset < events.offset + events.count; offset++) {
       const place = { partition, offset };
       if (result !== undefined) updateResultRow(tx, place, { result });
@@ -117,14 +117,18 @@ export class EventResults {
    */
   acknowledgedLate(tx: Transaction, group: Group, event: Omit<Acknowledged, "count">): void {
     this.acknowledged(tx, group, { ...event, count: 1 });
-    if (findStored(tx, event.partition, event.offset)?.isRemoved !== true) return;
+    if (findStoredEvent(tx, event.partition, event.offset)?.isRemoved !== true) return;
     if (readResultRow(tx, event) !== undefined) return;
     updateResultRow(tx, event, {});
     tx.useReserve(EMPTY_ROW_BYTES);
   }
 
-  died(tx: Transaction, group: Group, letter: Place & { readonly failed: FailedEvent }): void {
-    if (!this.#decides(group)) return;
+  died(
+    tx: Transaction,
+    group: Group,
+    letter: EventLocation & { readonly failed: FailedEvent },
+  ): void {
+    if (!this.#determinesResult(group)) return;
     this.waiters.changed(tx, letter);
     this.#forward(tx, group.topic, letter.failed);
     const child = this.#childAt(tx, letter);
@@ -132,8 +136,9 @@ export class EventResults {
     if (child !== undefined) this.batches.count(tx, child, { state: "dead", error });
   }
 
-  purged(tx: Transaction, group: Group, place: Place): void {
-    if (!this.#decides(group) || !findStored(tx, place.partition, place.offset)) return;
+  purged(tx: Transaction, group: Group, place: EventLocation): void {
+    if (!this.#determinesResult(group) || !findStoredEvent(tx, place.partition, place.offset))
+      return;
     updateResultRow(tx, place, { purged: true });
     tx.useReserve();
   }
@@ -141,7 +146,7 @@ export class EventResults {
   /**
    * Updates the results and batches of cancelled or rescheduled events. See StepHooks.onChanging().
    */
-  changing(tx: Transaction, events: readonly ChangedEvent[], change: PendingChange): () => void {
+  changing(tx: Transaction, events: readonly ChangedEvent[], change: EventChange): () => void {
     for (const event of events) {
       if (event.hasFired) deleteResultRow(tx, event);
       this.waiters.changed(tx, event);
@@ -161,16 +166,20 @@ export class EventResults {
     tx.onApplied(() => this.waiters.wakeAll());
   }
 
-  progressed(tx: Transaction, place: Place, progress: string): void {
+  progressed(tx: Transaction, place: EventLocation, progress: string): void {
     const updates = (readResultRow(tx, place)?.updates ?? 0) + 1;
     updateResultRow(tx, place, { progress, updates });
     this.waiters.changed(tx, place);
   }
 
   /** Returns the result of the newest unfinished event with the id, or else of the newest event. */
-  find(tip: ReadView, topic: Topic, id: string): { place: Place; value: EventResult } | undefined {
+  find(
+    tip: ReadView,
+    topic: Topic,
+    id: string,
+  ): { place: EventLocation; value: EventResult } | undefined {
     const found = this.#parts.changes.placesOf(topic, id).flatMap((place) => {
-      const stored = findStored(tip, place.partition, place.offset);
+      const stored = findStoredEvent(tip, place.partition, place.offset);
       return stored ? [{ place, stored, state: this.#stateAt(tip, topic, place) }] : [];
     });
     found.sort((a, b) => {
@@ -194,23 +203,25 @@ export class EventResults {
   /**
    * Returns the event's topic id and event id, or undefined if it cannot be the child of a batch.
    */
-  #childAt(view: ReadView, { partition, offset }: Place) {
+  #childAt(view: ReadView, { partition, offset }: EventLocation) {
     const topicId = partition.topic.id;
     if (this.#parts.catalog.byId(topicId)?.jobs.hasBatches !== true) return undefined;
-    const stored = findStored(view, partition, offset);
+    const stored = findStoredEvent(view, partition, offset);
     return stored && { topicId, id: stored.bytes.toString("utf8", stored.idStart, stored.idEnd) };
   }
 
-  #decides(group: Group): boolean {
+  #determinesResult(group: Group): boolean {
     if (group.name === WORK_GROUP_DEFAULT) return true;
     return !group.ephemeral && !this.#parts.groups.of(group.topic).has(WORK_GROUP_DEFAULT);
   }
 
   #deciding(topic: Topic): Group[] {
-    return [...this.#parts.groups.of(topic).values()].filter((group) => this.#decides(group));
+    return [...this.#parts.groups.of(topic).values()].filter((group) =>
+      this.#determinesResult(group),
+    );
   }
 
-  #stateAt(tip: ReadView, topic: Topic, place: Place): EventState {
+  #stateAt(tip: ReadView, topic: Topic, place: EventLocation): EventState {
     if (isPending(tip, place)) return "pending";
     const states = new FiredStates(tip, this.#parts.open);
     const event = states.find(place);
@@ -224,14 +235,14 @@ export class EventResults {
       const state = states.in(at, event);
       return state === "acknowledged" ? "running" : state;
     });
-    return inGroups.length === 0 ? states.of(event) : heaviest(inGroups);
+    return inGroups.length === 0 ? states.of(event) : combineGroupStates(inGroups);
   }
 
-  #errorAt(tip: ReadView, topic: Topic, { partition, offset }: Place) {
+  #errorAt(tip: ReadView, topic: Topic, { partition, offset }: EventLocation) {
     for (const { id } of this.#deciding(topic)) {
       const row = tip.get(deadLetterKey(topic.id, id, { partition: partition.number, offset }));
       if (row === undefined) continue;
-      const { error, stack } = decodeFailed(row);
+      const { error, stack } = decodeFailedEvent(row);
       return stack === undefined ? { error } : { error, stack };
     }
     return { error: "The event failed, and its dead letter was purged" };
@@ -244,7 +255,7 @@ export class EventResults {
   #forward(tx: Transaction, { jobs, name, namespaceId }: Topic, failed: FailedEvent): void {
     const topic = jobs.deadLetterTopic;
     if (topic === undefined) return;
-    const id = idOf(failed.event);
+    const id = eventIdOf(failed.event);
     const copy = { kind: "copy", namespaceId, topic, source: name, id } as const;
     try {
       const event = deadLetterEvent(failed, { topic, at: failed.due });

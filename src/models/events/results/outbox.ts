@@ -35,11 +35,11 @@ export type TopicMessage = { readonly namespaceId: number; readonly topic: strin
     | { readonly kind: "release"; readonly id: string; readonly at: number }
     /** Asks whether a batch's join event is still known. */
     | { readonly kind: "probe"; readonly id: string; readonly number: number }
-    | ({ readonly kind: "sweep" } & Sweep)
+    | ({ readonly kind: "sweep" } & BatchSweepRequest)
   );
 
 /** A request to check the children of a batch that are not counted yet. See batch-keeper.ts. */
-export interface Sweep extends Pick<BatchRow, "number" | "lastTopicId"> {
+export interface BatchSweepRequest extends Pick<BatchRow, "number" | "lastTopicId"> {
   readonly children: readonly (readonly [index: number, id: string])[];
   readonly cancels: boolean;
 }

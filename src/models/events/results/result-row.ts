@@ -5,7 +5,7 @@ import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Place } from "../dedup/find-event.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import type { Block } from "../topics/block.ts";
 import type { Partition } from "../topics/partition.ts";
 import { jsonValue, readJson, readLastOffset, resultKey } from "../topics/rows.ts";
@@ -31,16 +31,16 @@ export function checkTextSize(field: string, value: string | undefined, bytesMax
   throw new CronosError("TOO_LARGE", `${field} must have at most ${bytesMax} bytes: got ${size}`);
 }
 
-export function readResultRow(view: ReadView, place: Place): ResultRow | undefined {
+export function readResultRow(view: ReadView, place: EventLocation): ResultRow | undefined {
   const value = view.get(keyAt(place));
   return value && readJson<ResultRow>(value);
 }
 
-export function updateResultRow(tx: Transaction, place: Place, change: ResultRow): void {
+export function updateResultRow(tx: Transaction, place: EventLocation, change: ResultRow): void {
   tx.put(keyAt(place), jsonValue({ ...readResultRow(tx, place), ...change }));
 }
 
-export function deleteResultRow(tx: Transaction, place: Place): void {
+export function deleteResultRow(tx: Transaction, place: EventLocation): void {
   if (tx.get(keyAt(place)) !== undefined) tx.delete(keyAt(place));
 }
 
@@ -57,6 +57,6 @@ export function deleteResultRows(
   }
 }
 
-function keyAt({ partition, offset }: Place): Key {
+function keyAt({ partition, offset }: EventLocation): Key {
   return resultKey(partition.topic.id, partition.number, offset);
 }

@@ -4,14 +4,14 @@
  * state again.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
-import type { Place } from "../dedup/find-event.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import type { Partition } from "../topics/partition.ts";
 
 export class ResultWaiters {
   readonly #waiting = new Map<Partition, Map<number, Set<() => void>>>();
 
   /** Adds a waiter, and returns a function that removes it. */
-  add({ partition, offset }: Place, wake: () => void): () => void {
+  add({ partition, offset }: EventLocation, wake: () => void): () => void {
     const byOffset = this.#waiting.get(partition) ?? new Map<number, Set<() => void>>();
     const waiters = byOffset.get(offset) ?? new Set();
     this.#waiting.set(partition, byOffset.set(offset, waiters.add(wake)));
@@ -27,7 +27,7 @@ export class ResultWaiters {
   }
 
   /** Wakes the event's waiters if the operation succeeds. */
-  changed(tx: Transaction, { partition, offset }: Place): void {
+  changed(tx: Transaction, { partition, offset }: EventLocation): void {
     const waiters = this.#waiting.get(partition)?.get(offset);
     if (waiters !== undefined) tx.onApplied(() => waiters.forEach((wake) => wake()));
   }

@@ -12,7 +12,7 @@ import type { Key } from "../../../base/key.ts";
 import { keyU48, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { graceMs, lastFinish } from "../dedup/finish-times.ts";
+import { dedupGraceMs, lastFinishTime } from "../dedup/finish-times.ts";
 import { deleteResultRows } from "../results/result-row.ts";
 import { Block } from "../topics/block.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
@@ -47,12 +47,12 @@ export interface RemovedIds {
 }
 
 /** Returns the earliest time at which a block that contains only ids may be deleted. */
-export function neededUntil(view: ReadView, { partition, block, now }: IdBlock): number {
+export function idBlockNeededUntil(view: ReadView, { partition, block, now }: IdBlock): number {
   const { dedupTtlMs } = partition.topic.settings;
   const offsets = { offset: block.firstOffset, end: block.endOffset };
   if (dedupTtlMs > 0) {
-    let finishedAt = lastFinish(view, partition, offsets);
-    const grace = graceMs(partition);
+    let finishedAt = lastFinishTime(view, partition, offsets);
+    const grace = dedupGraceMs(partition);
     for (let k = 0; k < block.count; k++) {
       if (block.length(k) > 0) finishedAt = Math.max(finishedAt, block.due(k) + grace);
     }
@@ -68,8 +68,12 @@ export function neededUntil(view: ReadView, { partition, block, now }: IdBlock):
 }
 
 /** Schedules another check of the block at `at`, unless removeIds() has yet to scan it. */
-export function checkLater(tx: Transaction, { partition, block, now }: IdBlock, at: number): void {
-  if (passedAt(partition, block) > now) return;
+export function scheduleIdBlockCheck(
+  tx: Transaction,
+  { partition, block, now }: IdBlock,
+  at: number,
+): void {
+  if (firstScanAt(partition, block) > now) return;
   // A very long `dedupTtlMs` does not fit in the key. Such a block is rechecked after each restart.
   if (at >= 2 ** 48) return;
   const key = checksPrefix(partition) + keyU48(at) + keyU48(block.firstOffset);
@@ -79,7 +83,7 @@ export function checkLater(tx: Transaction, { partition, block, now }: IdBlock, 
 /**
  * Removes blocks that have neither events nor needed ids. It examines the blocks whose checks are
  * due, and a batch of blocks starting at offset `from`. A block that still has events is left to
- * removeFired().
+ * removeFiredEvents().
  */
 export function removeIds(
   tx: Transaction,
@@ -93,9 +97,9 @@ export function removeIds(
   let bytes = 0;
   let { nextAt } = progress;
   for (const block of blocks.values()) {
-    const until = neededUntil(tx, { partition, block, now });
+    const until = idBlockNeededUntil(tx, { partition, block, now });
     if (until > now) {
-      checkLater(tx, { partition, block, now }, until);
+      scheduleIdBlockCheck(tx, { partition, block, now }, until);
       nextAt = Math.min(nextAt, until);
       continue;
     }
@@ -143,8 +147,8 @@ function blocksToExamine(
   }
   for (const row of view.range(keyOf(from), partition.blocksEnd)) {
     const block = blockOf(row);
-    if (passedAt(partition, block) > now) {
-      nextAt = Math.min(nextAt, passedAt(partition, block));
+    if (firstScanAt(partition, block) > now) {
+      nextAt = Math.min(nextAt, firstScanAt(partition, block));
       break;
     }
     if (isFull()) return { ...found, hasMore: true, nextAt };
@@ -157,8 +161,8 @@ function blocksToExamine(
 /**
  * Returns when removeIds() first scans the block: the earliest time at which its ids can expire.
  */
-function passedAt(partition: Partition, block: Block): number {
-  return block.createdAt + graceMs(partition) + partition.topic.settings.dedupTtlMs;
+function firstScanAt(partition: Partition, block: Block): number {
+  return block.createdAt + dedupGraceMs(partition) + partition.topic.settings.dedupTtlMs;
 }
 
 function blockOf([key, value]: Row): Block {

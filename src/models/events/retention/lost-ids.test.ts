@@ -4,7 +4,7 @@ import { EngineFixture } from "../../../../test/support/engine-fixture.ts";
 import { age, modelOf } from "../../../../test/support/old-ids.ts";
 import { keyU48 } from "../../../base/key.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
-import { idsKeptKey } from "../topics/rows.ts";
+import { idUpgradeMarkerKey } from "../topics/rows.ts";
 
 const hour = 3_600_000;
 
@@ -22,7 +22,7 @@ async function asBefore(db: EngineFixture): Promise<void> {
       tx.delete(key);
     }
     putCheckpoint(tx, partition);
-    tx.delete(idsKeptKey);
+    tx.delete(idUpgradeMarkerKey);
   });
 }
 
@@ -48,7 +48,7 @@ test("restoreLostIds() makes the unfinished events of an earlier release known",
   for (const between of [async () => {}, () => db.kill()]) {
     await between();
     for (const id of ids) assert.equal((await db.publish(id)).duplicate, true, id);
-    assert.ok(db.events.scope.parts.options.shard.durable.get(idsKeptKey));
+    assert.ok(db.events.scope.parts.options.shard.durable.get(idUpgradeMarkerKey));
   }
   assert.equal(await db.events.cancel({ topic: "t", ids }), 4);
 });

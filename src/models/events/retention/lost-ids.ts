@@ -12,24 +12,24 @@ import { keyU48 } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Row } from "../../../store/base-tree.ts";
-import type { DedupKeeper } from "../dedup/dedup-keeper.ts";
-import { failedRows, neededIds } from "../dedup/needed-ids.ts";
-import { decodeFailed } from "../groups/retry.ts";
+import type { DedupMaintenance } from "../dedup/dedup-keeper.ts";
+import { failedRows, idsToRetain } from "../dedup/needed-ids.ts";
+import { decodeFailedEvent } from "../groups/retry.ts";
 import { blockSize, writeBlock } from "../topics/block.ts";
 import type { Catalog } from "../topics/catalog.ts";
 import type { LongReads } from "../topics/long-reads.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
-import { idsKeptKey, readLastOffset } from "../topics/rows.ts";
-import { idField } from "./retention.ts";
+import { idUpgradeMarkerKey, readLastOffset } from "../topics/rows.ts";
+import { idFieldRange } from "./retention.ts";
 
 const OPERATION_BLOCKS = 512;
 
 export interface LostIdsParts {
   readonly shard: Shard;
   readonly catalog: Catalog;
-  readonly dedup: DedupKeeper;
+  readonly dedup: DedupMaintenance;
   readonly reads: LongReads;
 }
 
@@ -38,13 +38,13 @@ export interface LostIdsParts {
  */
 export function restoreLostIds(parts: LostIdsParts, now: number): void {
   const { shard, catalog, dedup, reads } = parts;
-  if (shard.tip.get(idsKeptKey) !== undefined) return;
+  if (shard.tip.get(idUpgradeMarkerKey) !== undefined) return;
   let hasIds = false;
   for (const topic of catalog.topics()) {
     const before = shard.now - topic.settings.dedupTtlMs + 1;
     for (const partition of topic.partitions) {
       restoreBlocks(shard, partition);
-      for (const id of neededIds(shard.tip, partition, { before, now })) {
+      for (const id of idsToRetain(shard.tip, partition, { before, now })) {
         if (id === undefined) continue;
         dedup.renew(partition, id, 0);
         hasIds = true;
@@ -54,7 +54,7 @@ export function restoreLostIds(parts: LostIdsParts, now: number): void {
   const mark = (): void => {
     shard.run((tx) => {
       tx.useReserve();
-      tx.put(idsKeptKey, Buffer.of(1));
+      tx.put(idUpgradeMarkerKey, Buffer.of(1));
     });
   };
   if (!hasIds) return mark();
@@ -88,9 +88,9 @@ function putIdBlocks(tx: Transaction, partition: Partition, rows: readonly Row[]
     const key = partition.blocksPrefix + keyU48(readLastOffset(rowKey));
     // Several groups may have a row for the same event.
     if (tx.get(key) !== undefined) continue;
-    const { event, createdAt, due } = decodeFailed(value);
+    const { event, createdAt, due } = decodeFailedEvent(value);
     const bytes = Buffer.from(event.buffer, event.byteOffset, event.length);
-    const { start, end } = idField(bytes, 0, bytes.length);
+    const { start, end } = idFieldRange(bytes, 0, bytes.length);
     const size = blockSize(1, true, end - start);
     const id = { start: () => start, end: () => end, due: () => due, removed: () => true };
     writeBlock(tx.reserve(key, size), { bytes, createdAt, count: 1, ...id }, true);

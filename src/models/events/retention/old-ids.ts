@@ -11,8 +11,8 @@ import { keyU32 } from "../../../base/key.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Catalog } from "../topics/catalog.ts";
-import type { DedupKeeper } from "../dedup/dedup-keeper.ts";
-import { neededIds } from "../dedup/needed-ids.ts";
+import type { DedupMaintenance } from "../dedup/dedup-keeper.ts";
+import { idsToRetain } from "../dedup/needed-ids.ts";
 import type { LongReads } from "../topics/long-reads.ts";
 import { loadPartition } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
@@ -25,17 +25,17 @@ import { Topic } from "../topics/topic.ts";
  */
 const WAIT_MS_PER_ID = 1;
 
-export class OldIds {
+export class DedupExpiry {
   readonly #shard: Shard;
   readonly #catalog: Catalog;
-  readonly #dedup: DedupKeeper;
+  readonly #dedup: DedupMaintenance;
   readonly #reads: LongReads;
   #last = { now: 0, waitMs: 0 };
 
   constructor(options: {
     readonly shard: Shard;
     readonly catalog: Catalog;
-    readonly dedup: DedupKeeper;
+    readonly dedup: DedupMaintenance;
     readonly reads: LongReads;
   }) {
     this.#shard = options.shard;
@@ -59,7 +59,7 @@ export class OldIds {
     await this.#reads.run(async (view, pause) => {
       for (const topic of Array.from(this.#catalog.topics())) {
         for (const partition of partitionsIn(view, topic)) {
-          for (const id of neededIds(view, partition, { before, now })) {
+          for (const id of idsToRetain(view, partition, { before, now })) {
             if (id === undefined) await pause();
             else this.#dedup.renew(partition, id, before);
             ids++;

@@ -11,8 +11,8 @@ import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Alarm, Sleeper } from "../timing/alarm.ts";
 import type { Catalog } from "../topics/catalog.ts";
-import type { OldIds } from "./old-ids.ts";
-import { heldBack, removeFired, settledByAll } from "./retention.ts";
+import type { DedupExpiry } from "./old-ids.ts";
+import { countHeldBackEvents, removeFiredEvents, minSettledSequence } from "./retention.ts";
 import type { Partition } from "../topics/partition.ts";
 import type { RetentionRule } from "./retention.ts";
 import { removeIds } from "./id-blocks.ts";
@@ -20,12 +20,12 @@ import { expireFinishTimes } from "../dedup/finish-times.ts";
 import type { ExpiredTimes } from "../dedup/finish-times.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Topic } from "../topics/topic.ts";
-import type { NoteRows } from "../history/note-rows.ts";
+import type { HistoryRows } from "../history/note-rows.ts";
 
 const RUN_INTERVAL_MS = 60_000;
 
 /** The options of one retention run: its scope, and values that override the topics' settings. */
-export interface RetentionRun {
+export interface RetentionRunOptions {
   readonly topic?: TopicRef;
   /** Restricts the run to the topics of this namespace. */
   readonly namespaceId?: number;
@@ -39,7 +39,8 @@ export interface RetentionTotals {
   readonly eventsRemoved: number;
   readonly bytesFreed: number;
   /**
-   * The number of fired events that were kept because a group has not reached them. See heldBack().
+   * The number of fired events that were kept because a group has not reached them. See
+   * countHeldBackEvents().
    */
   readonly eventsHeldBack: number;
 }
@@ -56,8 +57,8 @@ export class RetentionRunner implements Sleeper {
   readonly #clock: Clock;
   readonly #alarm: Alarm;
   readonly #catalog: Catalog;
-  readonly #oldIds: OldIds;
-  readonly #notes: NoteRows;
+  readonly #oldIds: DedupExpiry;
+  readonly #notes: HistoryRows;
   readonly #onRemoved: (events: number) => void;
   /** How far each partition was scanned for expired ids, and with which `dedupTtlMs`. */
   readonly #seen = new WeakMap<
@@ -78,8 +79,8 @@ export class RetentionRunner implements Sleeper {
     readonly clock: Clock;
     readonly alarm: Alarm;
     readonly catalog: Catalog;
-    readonly oldIds: OldIds;
-    readonly notes: NoteRows;
+    readonly oldIds: DedupExpiry;
+    readonly notes: HistoryRows;
     readonly onRemoved: (events: number) => void;
   }) {
     this.#shard = options.shard;
@@ -122,12 +123,12 @@ export class RetentionRunner implements Sleeper {
   }
 
   /** Runs retention after any runs in progress, and resolves with the totals. */
-  async run(options: RetentionRun): Promise<RetentionTotals> {
+  async run(options: RetentionRunOptions): Promise<RetentionTotals> {
     const { eventsRemoved, bytesFreed } = await this.#enqueue(options);
     let eventsHeldBack = 0;
     for (const topic of this.#topicsOf(options)) {
       for (const partition of partitionsOf(topic, options.partition)) {
-        eventsHeldBack += heldBack(this.#shard.tip, partition);
+        eventsHeldBack += countHeldBackEvents(this.#shard.tip, partition);
       }
     }
     return { eventsRemoved, bytesFreed, eventsHeldBack };
@@ -138,7 +139,7 @@ export class RetentionRunner implements Sleeper {
     this.#alarm.set(this, Math.max(at, this.#clock.now() + RUN_INTERVAL_MS));
   }
 
-  #enqueue(options: RetentionRun): Promise<Result> {
+  #enqueue(options: RetentionRunOptions): Promise<Result> {
     const result = { eventsRemoved: 0, bytesFreed: 0, nextAt: Number.POSITIVE_INFINITY };
     const run = this.#running
       .then(() => this.#run(options, result))
@@ -149,7 +150,7 @@ export class RetentionRunner implements Sleeper {
     return run;
   }
 
-  async #run(options: RetentionRun, result: Result): Promise<Result> {
+  async #run(options: RetentionRunOptions, result: Result): Promise<Result> {
     const topics = this.#topicsOf(options);
     for (const topic of topics) {
       for (const partition of partitionsOf(topic, options.partition)) {
@@ -166,13 +167,13 @@ export class RetentionRunner implements Sleeper {
   async #removeFired(
     topic: Topic,
     partition: Partition,
-    run: { readonly options: RetentionRun; readonly result: Result },
+    run: { readonly options: RetentionRunOptions; readonly result: Result },
   ): Promise<void> {
     // Fix the limit now. Following a consumer event by event would rewrite the same block
     // repeatedly.
-    const rule = { ...this.#rule(topic, run.options), sequenceMax: settledByAll(partition) };
-    for (let hasMore = true; hasMore && this.#isThere(topic);) {
-      const removed = await this.#shard.execute((tx) => removeFired(tx, partition, rule));
+    const rule = { ...this.#rule(topic, run.options), sequenceMax: minSettledSequence(partition) };
+    for (let hasMore = true; hasMore && this.#exists(topic);) {
+      const removed = await this.#shard.execute((tx) => removeFiredEvents(tx, partition, rule));
       hasMore = removed.events > 0;
       run.result.bytesFreed += removed.bytes;
       if (hasMore) {
@@ -190,7 +191,7 @@ export class RetentionRunner implements Sleeper {
     const now = this.#clock.now();
     const seen = this.#seen.get(partition);
     let from = seen?.dedupTtlMs === dedupTtlMs ? seen.offset : 0;
-    for (let hasMore = true; hasMore && this.#isThere(topic);) {
+    for (let hasMore = true; hasMore && this.#exists(topic);) {
       const start = from;
       const part = await this.#shard.execute((tx) =>
         removeIds(tx, partition, { from: start, now }),
@@ -215,7 +216,7 @@ export class RetentionRunner implements Sleeper {
       return soonest(result, keptAt + dedupTtlMs);
     }
     let hasKept = false;
-    for (let from: number | undefined = 0; from !== undefined && this.#isThere(topic);) {
+    for (let from: number | undefined = 0; from !== undefined && this.#exists(topic);) {
       const range = { from, until: now - dedupTtlMs };
       const part: ExpiredTimes = this.#shard.run((tx) => expireFinishTimes(tx, partition, range));
       hasKept ||= part.hasKept;
@@ -229,25 +230,25 @@ export class RetentionRunner implements Sleeper {
 
   async #removeNotes(topic: Topic, result: Result): Promise<void> {
     const now = this.#clock.now();
-    if (this.#isThere(topic) && this.#notes.expiresAt(this.#shard.tip, topic) <= now) {
+    if (this.#exists(topic) && this.#notes.expiresAt(this.#shard.tip, topic) <= now) {
       await this.#shard.execute((tx) => this.#notes.expire(tx, topic, now));
     }
-    if (this.#isThere(topic)) soonest(result, this.#notes.expiresAt(this.#shard.tip, topic));
+    if (this.#exists(topic)) soonest(result, this.#notes.expiresAt(this.#shard.tip, topic));
   }
 
-  #topicsOf({ topic, namespaceId }: RetentionRun): readonly Topic[] {
+  #topicsOf({ topic, namespaceId }: RetentionRunOptions): readonly Topic[] {
     if (topic !== undefined) return [this.#catalog.get(topic)];
     if (namespaceId !== undefined) return [...this.#catalog.topicsIn(namespaceId)];
     return [...this.#catalog.topics()];
   }
 
   /** Returns whether the topic still exists. Throws CLOSED if the database is closed. */
-  #isThere(topic: Topic): boolean {
+  #exists(topic: Topic): boolean {
     if (this.#closed) throw new CronosError("CLOSED", "Database is closed");
     return this.#catalog.find(topic.ref) === topic;
   }
 
-  #rule(topic: Topic, options: RetentionRun): RetentionRule {
+  #rule(topic: Topic, options: RetentionRunOptions): RetentionRule {
     const ageMs = options.maxAgeMs ?? topic.settings.retentionMs;
     const bytes = options.maxBytes ?? topic.settings.retentionBytes;
     const now = this.#clock.now();

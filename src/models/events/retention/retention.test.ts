@@ -5,11 +5,11 @@ import { shardTimeMs } from "../../../base/ids.ts";
 import { keyU48 } from "../../../base/key.ts";
 import { bytesField } from "../../../base/protobuf.ts";
 import { Block, blockSize, writeBlock } from "../topics/block.ts";
-import { appendFired, readFired } from "../topics/fired.ts";
-import { findStored } from "../topics/lookup.ts";
+import { appendFiredLog, readFiredLog } from "../topics/fired.ts";
+import { findStoredEvent } from "../topics/lookup.ts";
 import type { RetentionRule } from "./retention.ts";
 import { removeIds } from "./id-blocks.ts";
-import { removeFired } from "./retention.ts";
+import { removeFiredEvents } from "./retention.ts";
 
 const everything: Omit<RetentionRule, "now"> = {
   firedBefore: Number.MAX_SAFE_INTEGER,
@@ -22,7 +22,7 @@ function remove(fixture: PartitionFixture, rule: Partial<RetentionRule> = {}): n
   const removed: number[] = [];
   for (;;) {
     const { events } = fixture.store.run((tx) =>
-      removeFired(tx, fixture.partition, { now: tx.now, ...everything, ...rule }),
+      removeFiredEvents(tx, fixture.partition, { now: tx.now, ...everything, ...rule }),
     );
     assert.equal(fixture.partition.bytes, fixture.countedBytes());
     if (events === 0) return removed;
@@ -31,11 +31,11 @@ function remove(fixture: PartitionFixture, rule: Partial<RetentionRule> = {}): n
 }
 
 function idAt(fixture: PartitionFixture, offset: number): string | undefined {
-  const stored = findStored(fixture.store, fixture.partition, offset);
+  const stored = findStoredEvent(fixture.store, fixture.partition, offset);
   return stored?.bytes.toString("utf8", stored.idStart, stored.idEnd);
 }
 
-test("removeFired() keeps pending and unsettled events", () => {
+test("removeFiredEvents() keeps pending and unsettled events", () => {
   const fixture = new PartitionFixture();
   fixture.publish([10, 20, 10, 30, 10]);
   fixture.publish([20, 20]);
@@ -49,7 +49,7 @@ test("removeFired() keeps pending and unsettled events", () => {
   assert.deepEqual(fixture.stored(), [3]);
 });
 
-test("removeFired() removes nothing while there is no group, or only ephemeral ones", () => {
+test("removeFiredEvents() removes nothing while there is no group, or only ephemeral ones", () => {
   const fixture = new PartitionFixture();
   fixture.publish([10, 10]);
   fixture.fire(10);
@@ -58,7 +58,7 @@ test("removeFired() removes nothing while there is no group, or only ephemeral o
   assert.deepEqual(remove(fixture), []);
 });
 
-test("removeFired() applies the limits on firing time, bytes and offset", () => {
+test("removeFiredEvents() applies the limits on firing time, bytes and offset", () => {
   const fixture = new PartitionFixture();
   for (const due of [10, 20, 30, 40]) fixture.publish([due, due]);
   for (const now of [10, 20, 30, 40]) fixture.fire(now);
@@ -73,7 +73,7 @@ test("removeFired() applies the limits on firing time, bytes and offset", () => 
   assert.deepEqual(fixture.stored(), [7]);
 });
 
-test("removeFired() keeps ids until dedupTtlMs has passed, then removeIds() deletes them", () => {
+test("removeFiredEvents() keeps ids until dedupTtlMs has passed, then removeIds() deletes them", () => {
   const fixture = new PartitionFixture();
   fixture.publish([10, 10, 90]);
   fixture.fire(10);
@@ -98,7 +98,7 @@ test("removeFired() keeps ids until dedupTtlMs has passed, then removeIds() dele
   assert.deepEqual([fixture.blocks().length, fixture.partition.bytes], [0, 0]);
 });
 
-test("removeFired() deletes the whole block when its ids are no longer needed", () => {
+test("removeFiredEvents() deletes the whole block when its ids are no longer needed", () => {
   const fixture = new PartitionFixture();
   fixture.publish([10, 5000]);
   fixture.fire(10);
@@ -108,7 +108,7 @@ test("removeFired() deletes the whole block when its ids are no longer needed", 
   assert.equal(fixture.blocks().length, 0);
 });
 
-test("removeFired() keeps offsets and sequences for a restart", () => {
+test("removeFiredEvents() keeps offsets and sequences for a restart", () => {
   const fixture = new PartitionFixture();
   fixture.publish([10, 10, 9999]);
   fixture.fire(9999);
@@ -119,14 +119,14 @@ test("removeFired() keeps offsets and sequences for a restart", () => {
   assert.deepEqual([nextOffset, nextSequence, bytes], [3, 3, 0]);
 });
 
-test("removeFired() cuts a row of the fired log at the first unsettled event", () => {
+test("removeFiredEvents() cuts a row of the fired log at the first unsettled event", () => {
   const fixture = new PartitionFixture();
   fixture.publish([1, 2, 3, 4]);
   fixture.fire(10);
   fixture.settle(2);
   assert.deepEqual(remove(fixture), [2]);
   const range = { from: 0, to: 4, eventsMax: 100 };
-  assert.deepEqual(readFired(fixture.store, fixture.partition, range), [
+  assert.deepEqual(readFiredLog(fixture.store, fixture.partition, range), [
     { sequence: 2, due: 3, offset: 2, count: 1 },
     { sequence: 3, due: 4, offset: 3, count: 1 },
   ]);
@@ -134,7 +134,7 @@ test("removeFired() cuts a row of the fired log at the first unsettled event", (
   assert.equal(fixture.partition.nextSequence, 4);
 });
 
-test("removeFired() is bounded by events and by the bytes of blocks it rewrites", () => {
+test("removeFiredEvents() is bounded by events and by the bytes of blocks it rewrites", () => {
   const fixture = new PartitionFixture();
   for (let block = 0; block < 60; block++) fixture.publish([1, 1e9, 2, 1e9], 60_000);
   fixture.fire(10);
@@ -157,7 +157,7 @@ test("removeFired() is bounded by events and by the bytes of blocks it rewrites"
   assert.deepEqual(remove(small), [4100, 4100, 1800]);
 });
 
-test("an undone removeFired() leaves the partition's counters unchanged", () => {
+test("an undone removeFiredEvents() leaves the partition's counters unchanged", () => {
   const fixture = new PartitionFixture();
   fixture.publish([10]);
   fixture.fire(10);
@@ -165,7 +165,7 @@ test("an undone removeFired() leaves the partition's counters unchanged", () => 
   const { bytes } = fixture.partition;
   const failing = () =>
     fixture.store.run((tx) => {
-      removeFired(tx, fixture.partition, { ...everything, now: tx.now });
+      removeFiredEvents(tx, fixture.partition, { ...everything, now: tx.now });
       throw new Error("Undone");
     });
   assert.throws(failing, /Undone/);
@@ -195,7 +195,7 @@ test("removeIds() examines a batch of blocks, and continues after it", () => {
   assert.equal(fixture.blocks().length, 0);
 });
 
-test("removeFired() keeps an id however its field was encoded", () => {
+test("removeFiredEvents() keeps an id however its field was encoded", () => {
   const fixture = new PartitionFixture();
   const { partition, store } = fixture;
   const id = Buffer.from("identity");
@@ -205,10 +205,10 @@ test("removeFired() keeps an id however its field was encoded", () => {
     const row = tx.reserve(partition.blocksPrefix + keyU48(0), blockSize(1, true, bytes.length));
     const source = { bytes, createdAt: 1, count: 1, start: () => 0, end: () => bytes.length };
     writeBlock(row, { ...source, due: () => 5 }, true);
-    appendFired(tx, partition, { spans: [{ due: 5, offset: 0, count: 1 }] });
+    appendFiredLog(tx, partition, { spans: [{ due: 5, offset: 0, count: 1 }] });
   });
   fixture.settle(1);
-  store.run((tx) => removeFired(tx, partition, { ...everything, now: tx.now }));
+  store.run((tx) => removeFiredEvents(tx, partition, { ...everything, now: tx.now }));
   const [block] = fixture.blocks();
   assert.ok(block instanceof Block && block.isRemoved(0));
   assert.deepEqual(block.event(0), field);

@@ -17,11 +17,11 @@ import type { Block } from "../topics/block.ts";
 import { blockSize, writeBlock } from "../topics/block.ts";
 import { FieldReader } from "../messages/field-reader.ts";
 import type { FiredRowCut } from "../topics/fired.ts";
-import { cutFiredRow, firedRowSpans, firedRowTime, firstSequence } from "../topics/fired.ts";
+import { cutFiredRow, firedRowSpans, firedRowTime, firstFiredSequence } from "../topics/fired.ts";
 import { findBlock } from "../topics/lookup.ts";
 import { putCheckpoint } from "../topics/partition-checkpoint.ts";
 import type { Partition } from "../topics/partition.ts";
-import { checkLater, neededUntil } from "./id-blocks.ts";
+import { scheduleIdBlockCheck, idBlockNeededUntil } from "./id-blocks.ts";
 import type { FiredSpan } from "../topics/due-span.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
@@ -46,7 +46,7 @@ export interface RetentionRule {
   readonly sequenceMax?: number;
 }
 
-export interface Removed {
+export interface RemovalResult {
   readonly events: number;
   readonly bytes: number;
   /** The firing time of the oldest row that is too recent to be removed. */
@@ -56,7 +56,7 @@ export interface Removed {
 /**
  * Returns the sequence number before which all groups have settled every event, or 0 for no groups.
  */
-export function settledByAll(partition: Partition): number {
+export function minSettledSequence(partition: Partition): number {
   let settled = Number.POSITIVE_INFINITY;
   for (const at of partition.positions) {
     if (!at.ephemeral) settled = Math.min(settled, at.settledSequence);
@@ -67,13 +67,23 @@ export function settledByAll(partition: Partition): number {
 /**
  * Counts the fired events that retention must keep: the first unsettled event and all later events.
  */
-export function heldBack(view: ReadView, partition: Partition): number {
-  return partition.nextSequence - Math.max(settledByAll(partition), firstSequence(view, partition));
+export function countHeldBackEvents(view: ReadView, partition: Partition): number {
+  return (
+    partition.nextSequence -
+    Math.max(minSettledSequence(partition), firstFiredSequence(view, partition))
+  );
 }
 
 /** Removes the oldest events that the rule allows, up to the limits of one operation. */
-export function removeFired(tx: Transaction, partition: Partition, rule: RetentionRule): Removed {
-  const settled = Math.min(settledByAll(partition), rule.sequenceMax ?? Number.POSITIVE_INFINITY);
+export function removeFiredEvents(
+  tx: Transaction,
+  partition: Partition,
+  rule: RetentionRule,
+): RemovalResult {
+  const settled = Math.min(
+    minSettledSequence(partition),
+    rule.sequenceMax ?? Number.POSITIVE_INFINITY,
+  );
   const bytesBefore = partition.bytes;
   const removal = new Removal(tx, { partition, now: rule.now });
   const cuts: FiredRowCut[] = [];
@@ -166,7 +176,7 @@ class Removal {
     if (removal === undefined) {
       this.#rewrittenBytes += block.bytes.length;
       const place = { partition: this.#partition, block, now: this.#now };
-      removal = new BlockRemoval(block, () => neededUntil(this.#tx, place));
+      removal = new BlockRemoval(block, () => idBlockNeededUntil(this.#tx, place));
       this.#blocks.set(block.firstOffset, removal);
     }
     this.#last = removal;
@@ -235,14 +245,14 @@ class BlockRemoval {
       return;
     }
     const until = this.#keepIdsUntil;
-    if (until !== undefined) checkLater(tx, { partition, block, now }, until);
+    if (until !== undefined) scheduleIdBlockCheck(tx, { partition, block, now }, until);
     const starts: number[] = [];
     const ends: number[] = [];
     let size = 0;
     for (let k = 0; k < block.count; k++) {
       const start = block.start(k);
       const end = start + block.length(k);
-      const kept = this.#positions.has(k) ? idField(bytes, start, end) : { start, end };
+      const kept = this.#positions.has(k) ? idFieldRange(bytes, start, end) : { start, end };
       starts.push(kept.start);
       ends.push(kept.end);
       size += kept.end - kept.start;
@@ -263,7 +273,11 @@ class BlockRemoval {
 }
 
 /** Returns the byte range of an event's message_id field, including its tag and length. */
-export function idField(bytes: Buffer, start: number, end: number): { start: number; end: number } {
+export function idFieldRange(
+  bytes: Buffer,
+  start: number,
+  end: number,
+): { start: number; end: number } {
   const reader = new FieldReader().over(bytes, start, end);
   let id = { start, end: start };
   // A field starts where the one before it ends, however many bytes its tag and length take.

@@ -4,10 +4,10 @@ import { RowShard } from "../../../../test/support/row-shard.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { wallTimeMs } from "../../../base/ids.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { ClockFollower } from "./clock-follower.ts";
+import { ScheduleCorrector } from "./clock-follower.ts";
 import { jsonValue, scheduleKey } from "../topics/rows.ts";
-import { putSchedule, readSchedule, readSchedulePlace } from "./schedules.ts";
-import type { SchedulePlace } from "./schedules.ts";
+import { putSchedule, readSchedule, readNextScheduleRun } from "./schedules.ts";
+import type { NextScheduleRun } from "./schedules.ts";
 
 const start = Date.parse("2025-06-01T12:00:00Z");
 const hour = 3_600_000;
@@ -19,7 +19,7 @@ class Fixture {
   /** The time for which the follower has set its alarm. */
   wakeAt: number | undefined;
   readonly shard = new RowShard(() => this.now);
-  readonly follower = new ClockFollower({
+  readonly follower = new ScheduleCorrector({
     alarm: {
       set: (_, at) => {
         this.wakeAt = at;
@@ -48,8 +48,10 @@ class Fixture {
     void this.execute((tx) => void putSchedule(tx, 1, { input, now: this.now }));
   }
 
-  places(): SchedulePlace[] {
-    return [...this.shard.tip.range("", undefined)].flatMap((row) => readSchedulePlace(row) ?? []);
+  places(): NextScheduleRun[] {
+    return [...this.shard.tip.range("", undefined)].flatMap(
+      (row) => readNextScheduleRun(row) ?? [],
+    );
   }
 
   /** Wakes the follower until it stops setting its alarm, and returns the number of wake-ups. */
@@ -64,7 +66,7 @@ class Fixture {
   }
 }
 
-test("ClockFollower computes nothing if the clock and time zone database are unchanged", async () => {
+test("ScheduleCorrector computes nothing if the clock and time zone database are unchanged", async () => {
   const fixture = new Fixture();
   fixture.put("a");
   fixture.now += 3 * hour;
@@ -73,7 +75,7 @@ test("ClockFollower computes nothing if the clock and time zone database are unc
   assert.equal(fixture.computed, 0);
 });
 
-test("ClockFollower recomputes schedules in batches after the clock was set back", async () => {
+test("ScheduleCorrector recomputes schedules in batches after the clock was set back", async () => {
   const fixture = new Fixture();
   fixture.now += 8 * hour;
   for (let each = 0; each < 250; each++) fixture.put(`n${each}`);
@@ -84,7 +86,7 @@ test("ClockFollower recomputes schedules in batches after the clock was set back
   assert.ok(fixture.places().every(({ nextAt }) => nextAt === start + hour));
 });
 
-test("ClockFollower recomputes a schedule once after the time zone database changed", async () => {
+test("ScheduleCorrector recomputes a schedule once after the time zone database changed", async () => {
   const fixture = new Fixture();
   fixture.put("a");
   const key = scheduleKey(1, "a");
@@ -99,7 +101,7 @@ test("ClockFollower recomputes a schedule once after the time zone database chan
   }
 });
 
-test("ClockFollower retries later, and skips schedules that cannot be computed", async () => {
+test("ScheduleCorrector retries later, and skips schedules that cannot be computed", async () => {
   const fixture = new Fixture();
   fixture.now += 8 * hour;
   for (const name of ["a", "b"]) fixture.put(name);
@@ -120,7 +122,7 @@ test("ClockFollower retries later, and skips schedules that cannot be computed",
   );
 });
 
-test("ClockFollower cancels the check of one schedule on request, and of all on close", async () => {
+test("ScheduleCorrector cancels the check of one schedule on request, and of all on close", async () => {
   const fixture = new Fixture();
   for (const name of ["a", "b"]) fixture.put(name);
   fixture.now -= hour;

@@ -10,13 +10,13 @@ import type { Key } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { Sleeper } from "../timing/alarm.ts";
-import { followClock } from "./schedules.ts";
-import type { SchedulePlace } from "./schedules.ts";
+import { correctStoredSchedule } from "./schedules.ts";
+import type { NextScheduleRun } from "./schedules.ts";
 
 /** The maximum number of schedules that one operation recomputes (a few milliseconds of work). */
 const COMPUTED_MAX = 50;
 
-export interface ClockFollowerOptions {
+export interface ScheduleCorrectorOptions {
   readonly alarm: {
     set(sleeper: Sleeper, at: number): void;
     cancel(sleeper: Sleeper): void;
@@ -25,52 +25,52 @@ export interface ClockFollowerOptions {
   /** Runs an operation; resolves when it is durable. */
   readonly execute: (operation: (tx: Transaction) => void) => Promise<void>;
   /** Called with the next occurrence of each schedule that was recomputed. */
-  readonly onPlace: (place: SchedulePlace) => void;
+  readonly onPlace: (place: NextScheduleRun) => void;
   /** Called when an operation fails. Returns the delay in ms before the next try. */
   readonly onError: (error: unknown) => number;
 }
 
-export class ClockFollower implements Sleeper {
-  readonly #options: ClockFollowerOptions;
+export class ScheduleCorrector implements Sleeper {
+  readonly #options: ScheduleCorrectorOptions;
   /**
    * The schedules to check, each with whether it was computed with the current time zone database.
    */
-  readonly #doubtful = new Map<Key, boolean>();
+  readonly #unchecked = new Map<Key, boolean>();
 
-  constructor(options: ClockFollowerOptions) {
+  constructor(options: ScheduleCorrectorOptions) {
     this.#options = options;
   }
 
   /** Queues these schedules for a check, which starts in the next tick of the event loop. */
-  doubt(places: Iterable<Pick<SchedulePlace, "key" | "isZoned">>): void {
+  doubt(places: Iterable<Pick<NextScheduleRun, "key" | "isZoned">>): void {
     const { alarm, clock } = this.#options;
-    for (const { key, isZoned } of places) this.#doubtful.set(key, isZoned);
-    if (this.#doubtful.size > 0) alarm.set(this, clock.now());
+    for (const { key, isZoned } of places) this.#unchecked.set(key, isZoned);
+    if (this.#unchecked.size > 0) alarm.set(this, clock.now());
   }
 
   /** Cancels the queued check of a schedule, for example because it was deleted. */
   trust(key: Key): void {
-    this.#doubtful.delete(key);
+    this.#unchecked.delete(key);
   }
 
   /** Checks the next batch of queued schedules. */
   wake(): void {
-    if (this.#doubtful.size > 0) void this.#lookThrough();
+    if (this.#unchecked.size > 0) void this.#runCheck();
   }
 
   close(): void {
-    this.#doubtful.clear();
+    this.#unchecked.clear();
     this.#options.alarm.cancel(this);
   }
 
-  async #lookThrough(): Promise<void> {
+  async #runCheck(): Promise<void> {
     const { alarm, clock, execute, onError, onPlace } = this.#options;
     let waitMs = 0;
     try {
       await execute((tx) => {
-        const { keys, places } = this.#followSome(tx);
+        const { keys, places } = this.#correctBatch(tx);
         tx.onApplied(() => {
-          for (const key of keys) this.#doubtful.delete(key);
+          for (const key of keys) this.#unchecked.delete(key);
           for (const place of places) onPlace(place);
         });
       });
@@ -78,30 +78,30 @@ export class ClockFollower implements Sleeper {
       // If the write was rolled back, reloading the rows queues the schedules again.
       waitMs = onError(error);
     }
-    if (this.#doubtful.size > 0) alarm.set(this, clock.now() + waitMs);
+    if (this.#unchecked.size > 0) alarm.set(this, clock.now() + waitMs);
   }
 
   /**
    * Checks one batch. Returns the keys that were checked and the next runs that were recomputed.
    */
-  #followSome(tx: Transaction): { readonly keys: Key[]; readonly places: SchedulePlace[] } {
+  #correctBatch(tx: Transaction): { readonly keys: Key[]; readonly places: NextScheduleRun[] } {
     // Shard time is the highest wall-clock time so far, so it is ahead only if the clock was set
     // back.
     const isSetBack = tx.now > this.#options.clock.now();
     const keys: Key[] = [];
-    const places: SchedulePlace[] = [];
-    for (const [key, isZoned] of this.#doubtful) {
+    const places: NextScheduleRun[] = [];
+    for (const [key, isZoned] of this.#unchecked) {
       if (places.length === COMPUTED_MAX) break;
       keys.push(key);
-      const place = isZoned && !isSetBack ? undefined : this.#follow(tx, key);
+      const place = isZoned && !isSetBack ? undefined : this.#correct(tx, key);
       if (place !== undefined) places.push(place);
     }
     return { keys, places };
   }
 
-  #follow(tx: Transaction, key: Key): SchedulePlace | undefined {
+  #correct(tx: Transaction, key: Key): NextScheduleRun | undefined {
     try {
-      return followClock(tx, key, this.#options.clock.now());
+      return correctStoredSchedule(tx, key, this.#options.clock.now());
     } catch (error) {
       // A time zone that this Node version does not know is reported when the schedule is due.
       if (isCronosError(error, "INVALID_ARGUMENT")) return undefined;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { cronFault } from "./cron-fault.ts";
+import { explainCronError } from "./cron-fault.ts";
 
 const faults: readonly (readonly [line: string, fault: string])[] = [
   ["", "Number of fields is 0"],
@@ -39,16 +39,16 @@ const faults: readonly (readonly [line: string, fault: string])[] = [
   ["0 9 L * 6-1", "A range must be ascending: write 6,0-1"],
 ];
 
-test("cronFault() names the first field that is wrong, and the right spelling", () => {
-  for (const [line, fault] of faults) assert.equal(cronFault(line), fault, line);
+test("explainCronError() names the first field that is wrong, and the right spelling", () => {
+  for (const [line, fault] of faults) assert.equal(explainCronError(line), fault, line);
 });
 
-test("cronFault() finds no error in lines that croner accepts", () => {
+test("explainCronError() finds no error in lines that croner accepts", () => {
   const lines = [
     "*/5 * * * *",
     "*/60 */24 ? * *",
     "0 9-17/2 LW,15W JAN,feb-Apr +FRI#2",
     "0 0 L * FRIL,5L,SAT-SUN,7",
   ];
-  for (const line of lines) assert.equal(cronFault(line), undefined, line);
+  for (const line of lines) assert.equal(explainCronError(line), undefined, line);
 });

@@ -42,7 +42,7 @@ const foreignNicknames: Readonly<Record<string, string>> = {
 };
 
 /** Describes the first error in the line, or returns undefined if none is recognized. */
-export function cronFault(line: string): string | undefined {
+export function explainCronError(line: string): string | undefined {
   const words = line.trim() === "" ? [] : line.trim().split(/\s+/);
   const [first = ""] = words;
   if (/^(?:CRON_)?TZ=/i.test(first)) return "Pass the time zone in timeZone";

@@ -23,9 +23,15 @@ import { isError } from "../../../base/any-realm.ts";
 import { assert } from "../../../base/assert.ts";
 import type { CronosError } from "../../../base/errors.ts";
 import { keyU48Max } from "../../../base/key.ts";
-import { cronFault } from "./cron-fault.ts";
-import { everyLineForm, isEveryLine, meantEveryLines, nextBeat, paceOf } from "./every-line.ts";
-import { didYouMean, invalidRule } from "../timing/invalid-rule.ts";
+import { explainCronError } from "./cron-fault.ts";
+import {
+  intervalRuleSyntax,
+  isIntervalRule,
+  suggestIntervalRules,
+  nextPeriodicInstant,
+  parseIntervalRule,
+} from "./every-line.ts";
+import { didYouMean, invalidRuleError } from "../timing/invalid-rule.ts";
 import { checkTimeZone } from "../timing/time-zone.ts";
 
 /** A recurrence rule: a cron line, its time zone and optional bounds. */
@@ -54,21 +60,21 @@ export function checkCronRule({ cron, timeZone, startAt, endAt }: CronRule): voi
   if (endAt !== undefined) checkInteger("endAt", endAt, { min: endMin, max: keyU48Max });
   checkTimeZone(timeZone);
   checkLine(cron);
-  if (paceOf(cron) === undefined) compile(cron, timeZone);
+  if (parseIntervalRule(cron) === undefined) compile(cron, timeZone);
 }
 
 /** Returns whether two rules are equal, ignoring whitespace and letter case. */
 export function isSameRule(a: CronRule, b: CronRule): boolean {
   return (
-    plain(a.cron) === plain(b.cron) &&
-    plain(a.timeZone) === plain(b.timeZone) &&
+    normalize(a.cron) === normalize(b.cron) &&
+    normalize(a.timeZone) === normalize(b.timeZone) &&
     a.startAt === b.startAt &&
     a.endAt === b.endAt
   );
 }
 
 /** Normalizes the whitespace and letter case of a cron line or zone name. */
-function plain(text: string): string {
+function normalize(text: string): string {
   return text.trim().replaceAll(/\s+/g, " ").toUpperCase();
 }
 
@@ -78,11 +84,11 @@ function plain(text: string): string {
  */
 export function nextInstant(rule: CronRule, after: number): number | undefined {
   const from = Math.max(after, (rule.startAt ?? -Infinity) - 1);
-  const paceMs = paceOf(rule.cron);
+  const paceMs = parseIntervalRule(rule.cron);
   const instant =
     paceMs === undefined
       ? compile(rule.cron, rule.timeZone).nextRun(new Date(from))?.getTime()
-      : nextBeat(paceMs, rule.startAt ?? 0, from);
+      : nextPeriodicInstant(paceMs, rule.startAt ?? 0, from);
   if (instant === undefined || instant > keyU48Max) return undefined;
   if (instant >= (rule.endAt ?? Infinity)) return undefined;
   assert(instant > from, "Instant of a cron line must be later than the one before");
@@ -94,11 +100,11 @@ export function nextInstant(rule: CronRule, after: number): number | undefined {
  */
 export function lastInstant(rule: CronRule, until: number): number | undefined {
   const before = Math.min(until + 1, rule.endAt ?? Infinity);
-  const paceMs = paceOf(rule.cron);
+  const paceMs = parseIntervalRule(rule.cron);
   const instant =
     paceMs === undefined
       ? compile(rule.cron, rule.timeZone).previousRuns(1, new Date(before))[0]?.getTime()
-      : nextBeat(paceMs, rule.startAt ?? 0, before - 1) - paceMs;
+      : nextPeriodicInstant(paceMs, rule.startAt ?? 0, before - 1) - paceMs;
   return instant === undefined || instant < (rule.startAt ?? -Infinity) ? undefined : instant;
 }
 
@@ -142,7 +148,7 @@ function parse(cron: string, timeZone: string): Cron {
     });
     first = pattern.nextRun(new Date(0));
   } catch (error) {
-    throw invalidLine(cron, cronFault(cron) ?? reasonOf(error));
+    throw invalidLine(cron, explainCronError(cron) ?? reasonOf(error));
   }
   // The calendar repeats every 400 years, so a line that has no match after 1970 never matches.
   if (first === null) throw invalidLine(cron, "This date never occurs");
@@ -155,14 +161,14 @@ function checkLine(cron: unknown): void {
   if (cron.length > CRON_CHARACTERS_MAX) {
     throw invalidLine(cron, `Exceeds ${CRON_CHARACTERS_MAX} characters`);
   }
-  if (isEveryLine(cron)) {
-    if (paceOf(cron) !== undefined) return;
-    const reason = didYouMean(...meantEveryLines(cron));
-    throw invalidRule("cron", cron, { expected: everyLineForm, reason });
+  if (isIntervalRule(cron)) {
+    if (parseIntervalRule(cron) !== undefined) return;
+    const reason = didYouMean(...suggestIntervalRules(cron));
+    throw invalidRuleError("cron", cron, { expected: intervalRuleSyntax, reason });
   }
   const fields = cron.trim().split(/\s+/).length;
   const isNickname = /^\s*@[a-z]+\s*$/i.test(cron);
-  if (fields !== 5 && fields !== 6 && !isNickname) throw invalidLine(cron, cronFault(cron));
+  if (fields !== 5 && fields !== 6 && !isNickname) throw invalidLine(cron, explainCronError(cron));
 }
 
 function checkInteger(
@@ -171,7 +177,7 @@ function checkInteger(
   { min, max }: { readonly min: number; readonly max: number },
 ): void {
   if (Number.isInteger(value) && value >= min && value <= max) return;
-  throw invalidRule(field, value, { expected: `an integer from ${min} to ${max}` });
+  throw invalidRuleError(field, value, { expected: `an integer from ${min} to ${max}` });
 }
 
 /** Returns croner's error message without its prefix and final period. */
@@ -182,5 +188,5 @@ function reasonOf(error: unknown): string {
 
 function invalidLine(cron: unknown, reason: string | undefined): CronosError {
   const expected = "five fields (minute hour day month weekday), or six with seconds first";
-  return invalidRule("cron", cron, { expected, reason });
+  return invalidRuleError("cron", cron, { expected, reason });
 }

@@ -21,7 +21,7 @@ export const MISSED_AFTER_MS = 1000;
  * A gap this long is not treated as downtime. It means that the clock had not been set, as on a
  * board without a battery, so the instants since 1970 were not missed.
  */
-export const UNSET_CLOCK_MS = 10 * 366 * 86_400_000;
+export const DOWNTIME_MS_MAX = 10 * 366 * 86_400_000;
 /**
  * The limits on the occurrences and payload bytes of one step, which always publishes at least one.
  */
@@ -29,7 +29,7 @@ export const OCCURRENCES_PER_STEP_MAX = 100;
 export const PAYLOAD_BYTES_PER_STEP_MAX = 4 * 1024 * 1024;
 
 /** A schedule and its next instant. */
-interface SchedulePlace extends ScheduleDefinition {
+interface ScheduleWithNextRun extends ScheduleDefinition {
   readonly nextAt?: number | undefined;
 }
 
@@ -41,10 +41,10 @@ export interface DueOccurrences {
 }
 
 /** Returns the schedule's occurrences that are due at the wall-clock time `now`. */
-export function dueOccurrences(schedule: SchedulePlace, now: number): DueOccurrences {
+export function dueOccurrences(schedule: ScheduleWithNextRun, now: number): DueOccurrences {
   const { nextAt } = schedule;
   if (nextAt === undefined || nextAt > now) return { occurrences: [], next: nextAt };
-  const isClockSet = now - nextAt < UNSET_CLOCK_MS;
+  const isClockSet = now - nextAt < DOWNTIME_MS_MAX;
   if (schedule.missed === "fire-all" && isClockSet) return everyMissed(schedule, nextAt, now);
   // `nextAt` may be later than the rule's last instant if the zone's rules changed since it was
   // stored.

@@ -1,29 +1,29 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
-  PACE_MS_MAX,
-  PACE_MS_MIN,
-  isEveryLine,
-  meantEveryLines,
-  nextBeat,
-  paceOf,
+  PERIOD_MS_MAX,
+  PERIOD_MS_MIN,
+  isIntervalRule,
+  suggestIntervalRules,
+  nextPeriodicInstant,
+  parseIntervalRule,
 } from "./every-line.ts";
 
 const minute = 60_000;
 const hour = 60 * minute;
 const day = 24 * hour;
 
-test("paceOf() reads days, hours, minutes and seconds, any of them, in this order", () => {
+test("parseIntervalRule() reads days, hours, minutes and seconds, any of them, in this order", () => {
   const lines: readonly (readonly [line: string, paceMs: number])[] = [
     ["@every 90m", 90 * minute],
     ["@every 1h30m", 90 * minute],
     ["@every 1d2h3m4s", day + 2 * hour + 3 * minute + 4000],
     ["@every 05s", 5000],
     ["  @EVERY   7d ", 7 * day],
-    ["@every 1s", PACE_MS_MIN],
-    ["@every 366d", PACE_MS_MAX],
+    ["@every 1s", PERIOD_MS_MIN],
+    ["@every 366d", PERIOD_MS_MAX],
   ];
-  for (const [line, paceMs] of lines) assert.equal(paceOf(line), paceMs, line);
+  for (const [line, paceMs] of lines) assert.equal(parseIntervalRule(line), paceMs, line);
 });
 
 /** Each case is an invalid line and the suggested corrections. */
@@ -53,26 +53,26 @@ const wrongLines: readonly (readonly [line: string, meant: readonly string[]])[]
   ["@every PT5M", []],
 ];
 
-test("meantEveryLines() suggests the closest valid spelling of an invalid line", () => {
+test("suggestIntervalRules() suggests the closest valid spelling of an invalid line", () => {
   for (const [line, meant] of wrongLines) {
-    assert.ok(isEveryLine(line), line);
-    assert.equal(paceOf(line), undefined, line);
-    assert.deepEqual(meantEveryLines(line), meant, line);
-    for (const each of meant) assert.notEqual(paceOf(each), undefined, each);
+    assert.ok(isIntervalRule(line), line);
+    assert.equal(parseIntervalRule(line), undefined, line);
+    assert.deepEqual(suggestIntervalRules(line), meant, line);
+    for (const each of meant) assert.notEqual(parseIntervalRule(each), undefined, each);
   }
 });
 
-test("isEveryLine() is false for other kinds of line", () => {
+test("isIntervalRule() is false for other kinds of line", () => {
   for (const line of ["* * * * *", "@daily", "everyday", "0 9 * * *"]) {
-    assert.equal(isEveryLine(line), false, line);
-    assert.equal(paceOf(line), undefined, line);
+    assert.equal(isIntervalRule(line), false, line);
+    assert.equal(parseIntervalRule(line), undefined, line);
   }
 });
 
-test("nextBeat() is later than `after`, at a multiple of the period after the anchor", () => {
-  assert.equal(nextBeat(90 * minute, 0, 0), 90 * minute);
-  assert.equal(nextBeat(90 * minute, 0, 90 * minute - 1), 90 * minute);
-  assert.equal(nextBeat(90 * minute, 0, 90 * minute), 180 * minute);
-  assert.equal(nextBeat(5000, 123, 122), 123);
-  assert.equal(nextBeat(5000, 123, 123), 5123);
+test("nextPeriodicInstant() is later than `after`, at a multiple of the period after the anchor", () => {
+  assert.equal(nextPeriodicInstant(90 * minute, 0, 0), 90 * minute);
+  assert.equal(nextPeriodicInstant(90 * minute, 0, 90 * minute - 1), 90 * minute);
+  assert.equal(nextPeriodicInstant(90 * minute, 0, 90 * minute), 180 * minute);
+  assert.equal(nextPeriodicInstant(5000, 123, 122), 123);
+  assert.equal(nextPeriodicInstant(5000, 123, 123), 5123);
 });

@@ -15,42 +15,44 @@ const units = [
 ] as const;
 
 /** The shortest and the longest period. */
-export const PACE_MS_MIN = 1000;
-export const PACE_MS_MAX = 366 * 86_400_000;
+export const PERIOD_MS_MIN = 1000;
+export const PERIOD_MS_MAX = 366 * 86_400_000;
 
 /** The description of a valid @every line, for error messages. */
-export const everyLineForm = '"@every" and a time from 1s to 366d, as @every 1h30m';
+export const intervalRuleSyntax = '"@every" and a time from 1s to 366d, as @every 1h30m';
 
 /** Returns whether the line is meant as an @every line, even if it is invalid. */
-export function isEveryLine(line: string): boolean {
+export function isIntervalRule(line: string): boolean {
   return /^\s*@?every(?![a-z])/i.test(line);
 }
 
 /** Returns the period in ms, or undefined unless the line is a valid @every line. */
-export function paceOf(line: string): number | undefined {
+export function parseIntervalRule(line: string): number | undefined {
   const [name = "", time = "", more] = line.trim().split(/\s+/, 3);
   if (name.toLowerCase() !== "@every" || more !== undefined) return undefined;
   // Accept only lower-case units, because M means a month in other tools.
   const parts = /^(?=\d)(?:(\d+)d)?(?:(\d+)h)?(?:(\d+)m)?(?:(\d+)s)?$/.exec(time);
   if (parts === null) return undefined;
   const paceMs = units.reduce((sum, [, ms], at) => sum + Number(parts[at + 1] ?? 0) * ms, 0);
-  return paceMs >= PACE_MS_MIN && paceMs <= PACE_MS_MAX ? paceMs : undefined;
+  return paceMs >= PERIOD_MS_MIN && paceMs <= PERIOD_MS_MAX ? paceMs : undefined;
 }
 
 /** Returns the first instant after `after` that is a whole number of periods from `anchor`. */
-export function nextBeat(paceMs: number, anchor: number, after: number): number {
+export function nextPeriodicInstant(paceMs: number, anchor: number, after: number): number {
   return anchor + (Math.floor((after - anchor) / paceMs) + 1) * paceMs;
 }
 
 /** Suggests corrections for an invalid @every line. Returns none if its meaning is unclear. */
-export function meantEveryLines(line: string): readonly string[] {
+export function suggestIntervalRules(line: string): readonly string[] {
   const text = line
     .replace(/^\s*@?every/i, "")
     .trim()
     .toLowerCase();
   // A bare number may equally mean seconds or minutes, so suggest both.
   if (/^0*[1-9]\d*$/.test(text)) {
-    return [`@every ${text}s`, `@every ${text}m`].filter((each) => paceOf(each) !== undefined);
+    return [`@every ${text}s`, `@every ${text}m`].filter(
+      (each) => parseIntervalRule(each) !== undefined,
+    );
   }
   let paceMs = 0;
   let unitMs: number | undefined;
@@ -63,7 +65,7 @@ export function meantEveryLines(line: string): readonly string[] {
     paceMs += Number(count ?? 1) * unitMs;
     isRead = true;
   }
-  return isRead ? [`@every ${paceText(paceMs)}`] : [];
+  return isRead ? [`@every ${formatPeriod(paceMs)}`] : [];
 }
 
 function smallerUnit(unitMs = Infinity): number | undefined {
@@ -79,8 +81,8 @@ function unitOf(unit: string): number | undefined {
 }
 
 /** Formats the nearest allowed period in the syntax of an @every line. */
-function paceText(paceMs: number): string {
-  let rest = Math.min(Math.max(Math.round(paceMs / 1000) * 1000, PACE_MS_MIN), PACE_MS_MAX);
+function formatPeriod(paceMs: number): string {
+  let rest = Math.min(Math.max(Math.round(paceMs / 1000) * 1000, PERIOD_MS_MIN), PERIOD_MS_MAX);
   let text = "";
   for (const [letter, ms] of units) {
     const count = Math.floor(rest / ms);

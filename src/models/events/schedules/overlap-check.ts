@@ -10,8 +10,8 @@ import type { Key } from "../../../base/key.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { isUnfinished } from "../changes/event-state.ts";
-import { FiredStates, stateAt } from "../changes/fired-states.ts";
-import type { Place } from "../dedup/find-event.ts";
+import { FiredStates, eventStateAt } from "../changes/fired-states.ts";
+import type { EventLocation } from "../dedup/find-event.ts";
 import type { Delivery, Group } from "../groups/group.ts";
 import { scheduleKeyName, scheduleKeyTopic } from "../topics/rows.ts";
 import type { Topic } from "../topics/topic.ts";
@@ -31,7 +31,7 @@ export interface OverlapCheckOptions {
   readonly topicOf: (id: number) => Topic | undefined;
   readonly groupsOf: (topic: Topic) => Iterable<Group>;
   /** Returns the locations of the events with this id. */
-  readonly placesOf: (topic: Topic, id: string) => readonly Place[];
+  readonly placesOf: (topic: Topic, id: string) => readonly EventLocation[];
   /** The deliveries that consumers currently hold. */
   readonly open: Iterable<Delivery>;
   readonly warn: (message: string) => void;
@@ -42,7 +42,7 @@ interface Run {
   /** The schedule's description in warnings, such as "Schedule crm of topic sync". */
   readonly title: string;
   readonly topic: Topic;
-  readonly place: Place;
+  readonly place: EventLocation;
 }
 
 interface Warning {
@@ -75,7 +75,7 @@ export class OverlapCheck {
   }
 
   #mustWaitFor(tx: Transaction, run: Run): boolean {
-    const state = stateAt(tx, this.#options.open, run.place);
+    const state = eventStateAt(tx, this.#options.open, run.place);
     if (!isUnfinished(state)) return false;
     if (state === "pending") return true;
     const { behind, finished } = this.#progressOf(tx, run);

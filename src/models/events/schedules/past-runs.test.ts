@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { scheduleKey } from "../topics/rows.ts";
-import { forgetRuns, noteRuns, pastRuns } from "./past-runs.ts";
-import type { RunNote } from "./past-runs.ts";
+import { deletePastRuns, recordPastRuns, pastRuns } from "./past-runs.ts";
+import type { PastRunRecord } from "./past-runs.ts";
 
 const key = scheduleKey(1, "s");
 const schedule = { key, name: "s", cron: "@every 1s", timeZone: "UTC" };
@@ -12,7 +12,7 @@ async function open() {
   const { shard } = await openTestShard();
   return {
     shard,
-    note: (...notes: RunNote[]) => shard.execute((tx) => noteRuns(tx, key, notes)),
+    note: (...notes: PastRunRecord[]) => shard.execute((tx) => recordPastRuns(tx, key, notes)),
     times: (before = Infinity) => Array.from(pastRuns(shard.tip, schedule, before), ({ at }) => at),
     rowCount: () => Array.from(shard.tip.range("", undefined)).length,
   };
@@ -30,7 +30,7 @@ test("the latest notes are kept in a few rows, however many come at a time", asy
     );
     assert.ok(kept.length >= Math.min(count, 112) && rowCount() <= 8, `after ${count}`);
   }
-  await shard.execute((tx) => forgetRuns(tx, key));
+  await shard.execute((tx) => deletePastRuns(tx, key));
   assert.equal(rowCount(), 0);
 });
 

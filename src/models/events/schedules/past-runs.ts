@@ -25,7 +25,7 @@ const NOTE_BYTES = 13;
 const ROW_BYTES = 16 * NOTE_BYTES;
 const ROWS_MAX = 8;
 
-export interface RunNote {
+export interface PastRunRecord {
   readonly kind: (typeof kinds)[number];
   readonly at: number;
   readonly value: number;
@@ -33,7 +33,7 @@ export interface RunNote {
 
 export const runOutcomes = ["ran", "late", "missed", "skipped", "refused", "planned"] as const;
 
-export interface Run {
+export interface PastRun {
   readonly at: number;
   readonly outcome: (typeof runOutcomes)[number];
   /** The id of the run's event, if it was published. */
@@ -42,7 +42,7 @@ export interface Run {
 }
 
 /** Appends the notes, which must be oldest first, to the history of the schedule with this key. */
-export function noteRuns(tx: Transaction, key: Key, notes: readonly RunNote[]): void {
+export function recordPastRuns(tx: Transaction, key: Key, notes: readonly PastRunRecord[]): void {
   if (notes.length === 0) return;
   const prefix = pastRunsPrefix(key);
   const [newest] = tx.range(prefix, prefixEnd(prefix), { reverse: true, limit: 1 });
@@ -64,12 +64,12 @@ export function noteRuns(tx: Transaction, key: Key, notes: readonly RunNote[]): 
   }
 }
 
-export function forgetRuns(tx: Transaction, key: Key): void {
+export function deletePastRuns(tx: Transaction, key: Key): void {
   const prefix = pastRunsPrefix(key);
   for (const [row] of Array.from(tx.range(prefix, prefixEnd(prefix)))) tx.delete(row);
 }
 
-export interface RunningSchedule extends CronRule {
+export interface KeyedCronRule extends CronRule {
   readonly name: string;
   readonly key: Key;
 }
@@ -77,9 +77,9 @@ export interface RunningSchedule extends CronRule {
 /** Yields the runs before a time, newest first. Returns whether older runs have been discarded. */
 export function* pastRuns(
   view: ReadView,
-  schedule: RunningSchedule,
+  schedule: KeyedCronRule,
   before: number,
-): Generator<Run, boolean> {
+): Generator<PastRun, boolean> {
   const prefix = pastRunsPrefix(schedule.key);
   let isSameRule = true;
   let oldest = 0;
@@ -99,7 +99,7 @@ export function* pastRuns(
   return oldest > 0;
 }
 
-function* missedRuns(rule: CronRule, first: number, end: number): Generator<Run> {
+function* missedRuns(rule: CronRule, first: number, end: number): Generator<PastRun> {
   let at = end > first ? lastInstant(rule, end - 1) : undefined;
   for (; at !== undefined && at > first; at = lastInstant(rule, at - 1)) {
     yield { at, outcome: "missed" };
@@ -107,7 +107,7 @@ function* missedRuns(rule: CronRule, first: number, end: number): Generator<Run>
   yield { at: first, outcome: "missed" };
 }
 
-function runOf(name: string, { kind, at, value }: RunNote): Run {
+function runOf(name: string, { kind, at, value }: PastRunRecord): PastRun {
   const id = `${name}@${at}`;
   if (kind === "extra") return { at, outcome: "ran", id: `${id}-${value}`, publishedAt: at };
   if (kind === "refused") return { at, outcome: kind };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { progressAt, progressBy } from "./schedule-progress.ts";
+import { correctScheduleProgress, advanceSchedule } from "./schedule-progress.ts";
 import { scheduleDefinition } from "./schedule.ts";
 import type { ScheduleInput, ScheduleProgress, StoredSchedule } from "./schedule.ts";
 
@@ -25,7 +25,7 @@ function plain(progress: ScheduleProgress): unknown {
   return JSON.parse(JSON.stringify(progress));
 }
 
-test("progressAt() changes nothing while the clock is right", () => {
+test("correctScheduleProgress() changes nothing while the clock is right", () => {
   const schedules = [
     hourly({ nextAt: at(1), ranFrom: at(-5) }),
     // The next instant is due and has not run yet.
@@ -35,50 +35,62 @@ test("progressAt() changes nothing while the clock is right", () => {
     { ...hourly({}), paused: true },
   ];
   for (const schedule of schedules) {
-    assert.equal(progressAt(schedule, { now: at(0), latest: at(0) }), schedule.progress);
+    assert.equal(
+      correctScheduleProgress(schedule, { now: at(0), latest: at(0) }),
+      schedule.progress,
+    );
   }
 });
 
-test("progressAt() moves a schedule back with the clock, and remembers which instants ran", () => {
+test("correctScheduleProgress() moves a schedule back with the clock, and remembers which instants ran", () => {
   const now = at(0) + half;
   const ahead = hourly({ nextAt: at(9), ranFrom: at(8) });
-  const back = progressAt(ahead, { now, latest: at(8) + half });
+  const back = correctScheduleProgress(ahead, { now, latest: at(8) + half });
   const expected = { ranFrom: at(8), until: at(9), at: at(8) + half };
   assert.deepEqual(plain(back), { runs: 3, nextAt: at(1), ranFrom: at(1), ahead: expected });
   // The clock is set back again, and the two ranges of instants that ran are not adjacent.
-  const again = progressAt(hourly({ ...back, nextAt: at(3) }), { now: at(-5), latest: at(8) });
+  const again = correctScheduleProgress(hourly({ ...back, nextAt: at(3) }), {
+    now: at(-5),
+    latest: at(8),
+  });
   assert.deepEqual(plain(again), { runs: 3, nextAt: at(-4), ranFrom: at(-4), ahead: expected });
-  const met = progressAt(hourly({ ...back, nextAt: at(8) }), { now: at(-5), latest: at(8) });
+  const met = correctScheduleProgress(hourly({ ...back, nextAt: at(8) }), {
+    now: at(-5),
+    latest: at(8),
+  });
   assert.deepEqual(met.ahead, { ...expected, ranFrom: at(1) });
 });
 
-test("progressAt() revives a schedule that ended only because the clock was wrong", () => {
+test("correctScheduleProgress() revives a schedule that ended only because the clock was wrong", () => {
   const ended = hourly({ ranFrom: at(2) }, { endAt: at(5) });
-  const back = progressAt(ended, { now: at(0), latest: at(6) });
+  const back = correctScheduleProgress(ended, { now: at(0), latest: at(6) });
   assert.equal(back.nextAt, at(1));
   assert.deepEqual(back.ahead, { ranFrom: at(2), until: at(5), at: at(6) });
-  const again = progressBy({ ...ended, progress: back }, at(7));
+  const again = advanceSchedule({ ...ended, progress: back }, at(7));
   assert.deepEqual([again.occurrences, again.progress.nextAt], [[], undefined]);
 });
 
-test("progressAt() accepts a row from an early version", () => {
-  const back = progressAt(hourly({ nextAt: at(9) }), { now: at(0), latest: at(8) });
+test("correctScheduleProgress() accepts a row from an early version", () => {
+  const back = correctScheduleProgress(hourly({ nextAt: at(9) }), { now: at(0), latest: at(8) });
   assert.deepEqual(back.ahead, { ranFrom: at(9), until: at(9), at: at(8) });
 });
 
-test("progressAt() follows another time zone database, both ways", () => {
+test("correctScheduleProgress() follows another time zone database, both ways", () => {
   for (const stored of [at(1) - half, at(1) + half]) {
-    const moved = progressAt(hourly({ nextAt: stored }), { now: at(0), latest: at(0) });
+    const moved = correctScheduleProgress(hourly({ nextAt: stored }), {
+      now: at(0),
+      latest: at(0),
+    });
     assert.equal(moved.nextAt, at(1));
   }
 });
 
-test("progressBy() runs repeated instants only if they did not run before", () => {
+test("advanceSchedule() runs repeated instants only if they did not run before", () => {
   const ahead = { ranFrom: at(2), until: at(4), at: at(3) + half };
   let schedule = hourly({ nextAt: at(1), ranFrom: at(1), ahead });
   const runs: number[] = [];
   for (let passed = 1; passed <= 5; passed++) {
-    const { occurrences, progress } = progressBy(schedule, at(passed));
+    const { occurrences, progress } = advanceSchedule(schedule, at(passed));
     runs.push(...occurrences);
     assert.equal(progress.nextAt, at(passed + 1));
     assert.deepEqual(progress.ahead, passed < 3 ? ahead : undefined);
@@ -88,21 +100,21 @@ test("progressBy() runs repeated instants only if they did not run before", () =
   assert.equal(schedule.progress.ranFrom, at(1));
 });
 
-test("progressBy() resumes at its earlier position when the clock jumps forward again", () => {
+test("advanceSchedule() resumes at its earlier position when the clock jumps forward again", () => {
   const ahead = { ranFrom: at(2), until: at(4), at: at(3) + half };
   for (const missed of ["skip", "fire-once", "fire-all"] as const) {
     const schedule = hourly({ nextAt: at(-50), ranFrom: at(-50), ahead }, { missed });
-    const { occurrences, progress } = progressBy(schedule, at(3) + half);
+    const { occurrences, progress } = advanceSchedule(schedule, at(3) + half);
     assert.deepEqual(occurrences, []);
     assert.deepEqual(plain(progress), { runs: 3, nextAt: at(4), ranFrom: at(2) });
-    assert.deepEqual(progressBy(schedule, at(4)).occurrences, [at(4)]);
+    assert.deepEqual(advanceSchedule(schedule, at(4)).occurrences, [at(4)]);
   }
 });
 
-test("progressBy() tracks since when no instant was skipped", () => {
+test("advanceSchedule() tracks since when no instant was skipped", () => {
   const progress = { nextAt: at(1), ranFrom: at(-5) };
   const ranFrom = (missed: "skip" | "fire-once" | "fire-all", now: number): number | undefined => {
-    return progressBy(hourly(progress, { missed }), now).progress.ranFrom;
+    return advanceSchedule(hourly(progress, { missed }), now).progress.ranFrom;
   };
   assert.equal(ranFrom("fire-once", at(1)), at(-5));
   assert.equal(ranFrom("fire-all", at(3)), at(-5));

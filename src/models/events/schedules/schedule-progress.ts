@@ -28,7 +28,7 @@ interface Span {
  * Returns the schedule's progress corrected for the wall-clock time `now`, or the same object if
  * nothing changes. `latest` is the highest time seen so far.
  */
-export function progressAt(
+export function correctScheduleProgress(
   schedule: StoredSchedule,
   { now, latest }: { readonly now: number; readonly latest: number },
 ): ScheduleProgress {
@@ -41,7 +41,7 @@ export function progressAt(
   const isLater = nextAt !== undefined && nextAt < (first ?? Infinity);
   if (first === undefined || isLater) return { ...progress, nextAt: first };
   const until = nextAt ?? endOf(schedule);
-  const ran = joined({ ranFrom: ranFrom ?? until, until }, ahead);
+  const ran = mergeRanges({ ranFrom: ranFrom ?? until, until }, ahead);
   const at = Math.max(latest, ahead?.at ?? latest);
   return { ...progress, nextAt: first, ranFrom: first, ahead: { ...ran, at } };
 }
@@ -49,11 +49,11 @@ export function progressAt(
 /**
  * Returns the occurrences to publish at `now` and the resulting progress. `runs` is not updated.
  */
-export function progressBy(
+export function advanceSchedule(
   schedule: StoredSchedule,
   now: number,
 ): { readonly occurrences: readonly number[]; readonly progress: ScheduleProgress } {
-  const progress = returned(schedule, now);
+  const progress = progressAfterClockReturn(schedule, now);
   const { nextAt, ahead } = progress;
   const { occurrences, next } = dueOccurrences({ ...schedule, nextAt }, now);
   if (next === nextAt) return { occurrences, progress };
@@ -63,7 +63,7 @@ export function progressBy(
   const moved = { ...progress, nextAt: next, ranFrom };
   if (ahead === undefined) return { occurrences, progress: moved };
   const isPast = until >= ahead.until;
-  const span = joined({ ranFrom, until }, ahead);
+  const span = mergeRanges({ ranFrom, until }, ahead);
   return {
     occurrences: occurrences.filter((each) => each < ahead.ranFrom || each >= ahead.until),
     progress: isPast ? { ...moved, ranFrom: span.ranFrom, ahead: undefined } : moved,
@@ -73,14 +73,14 @@ export function progressBy(
 /**
  * Returns the progress from before the clock was set back, if the clock has jumped forward again.
  */
-function returned(schedule: StoredSchedule, now: number): ScheduleProgress {
+function progressAfterClockReturn(schedule: StoredSchedule, now: number): ScheduleProgress {
   const { progress } = schedule;
   const { ahead, nextAt = Infinity, ranFrom = nextAt } = progress;
   if (ahead === undefined || now < ahead.at || now - nextAt < MISSED_AFTER_MS) return progress;
   return {
     ...progress,
     nextAt: ahead.until < endOf(schedule) ? ahead.until : undefined,
-    ranFrom: joined({ ranFrom, until: nextAt }, ahead).ranFrom,
+    ranFrom: mergeRanges({ ranFrom, until: nextAt }, ahead).ranFrom,
     ahead: undefined,
   };
 }
@@ -89,7 +89,7 @@ function returned(schedule: StoredSchedule, now: number): ScheduleProgress {
  * Merges two ranges if they touch. Otherwise returns the later range; deduplication by event id
  * still protects the earlier range.
  */
-function joined(a: Span, b: Span = a): Span {
+function mergeRanges(a: Span, b: Span = a): Span {
   const [early, late] = a.until <= b.until ? [a, b] : [b, a];
   const doMeet = early.until >= late.ranFrom;
   const ranFrom = doMeet ? Math.min(early.ranFrom, late.ranFrom) : late.ranFrom;

@@ -20,18 +20,18 @@ import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Sleeper } from "../timing/alarm.ts";
-import { ClockFollower } from "./clock-follower.ts";
+import { ScheduleCorrector } from "./clock-follower.ts";
 import { prefixEnd, scheduleKey, scheduleKeyTopic, schedulesPrefix } from "../topics/rows.ts";
 import type { OccurrenceEvent, OccurrencesOutcome, Schedule, ScheduleInput } from "./schedule.ts";
 import {
   deleteSchedule,
   putSchedule,
-  readSchedulePlace,
+  readNextScheduleRun,
   publishExtraOccurrence,
   setSchedulePaused,
   publishDueOccurrences,
 } from "./schedules.ts";
-import type { ExtraOccurrence, RefusedRuns, ScheduleName, SchedulePlace } from "./schedules.ts";
+import type { ExtraOccurrence, RefusedRuns, ScheduleName, NextScheduleRun } from "./schedules.ts";
 
 /** The maximum number of schedules on a shard. */
 export const SCHEDULES_MAX = 100_000;
@@ -107,15 +107,15 @@ export class ScheduleRunner {
   /** The queue of due schedules. It is a set, so that a deleted schedule can be removed from it. */
   readonly #waiting = new Set<Entry>();
   #running = 0;
-  readonly #follower: ClockFollower;
+  readonly #corrector: ScheduleCorrector;
   /** The subscription to backward clock steps. It exists only while there are schedules. */
   #watch: Timer | undefined;
 
   constructor(options: ScheduleRunnerOptions) {
     this.#options = options;
-    this.#follower = new ClockFollower({
+    this.#corrector = new ScheduleCorrector({
       ...options,
-      onPlace: (place) => this.#place(place),
+      onPlace: (place) => this.#setNextRun(place),
       onError: (error) => this.#retryMs(error),
     });
   }
@@ -140,7 +140,7 @@ export class ScheduleRunner {
 
   /** Starts correcting stored instants that may be too late. Call it once, after load(). */
   start(): void {
-    this.#follower.wake();
+    this.#corrector.wake();
   }
 
   /** Loads all schedules from their rows, at startup and after a rollback. */
@@ -152,14 +152,14 @@ export class ScheduleRunner {
   /** Loads the schedules of a topic, or of all topics if `topicId` is undefined. */
   loadTopic(view: ReadView, topicId: number | undefined): void {
     const prefix = schedulesPrefix(topicId);
-    const places: SchedulePlace[] = [];
+    const places: NextScheduleRun[] = [];
     for (const row of view.range(prefix, prefixEnd(prefix))) {
       if (this.#options.isClosed?.(scheduleKeyTopic(row[0])) === true) continue;
-      const place = readSchedulePlace(row);
+      const place = readNextScheduleRun(row);
       if (place !== undefined) places.push(place);
     }
-    for (const place of places) this.#place(place);
-    this.#follower.doubt(places);
+    for (const place of places) this.#setNextRun(place);
+    this.#corrector.doubt(places);
   }
 
   /** Creates or replaces a schedule; see putSchedule(). */
@@ -169,7 +169,7 @@ export class ScheduleRunner {
       throw new CronosError("TOO_LARGE", `Database must have at most ${SCHEDULES_MAX} schedules`);
     }
     const schedule = putSchedule(tx, topicId, { input, now: this.#options.clock.now() });
-    tx.onApplied(() => this.#place({ key, nextAt: schedule.nextAt }));
+    tx.onApplied(() => this.#setNextRun({ key, nextAt: schedule.nextAt }));
     return schedule;
   }
 
@@ -177,7 +177,7 @@ export class ScheduleRunner {
   setPaused(tx: Transaction, name: ScheduleName, paused: boolean): Schedule {
     const schedule = setSchedulePaused(tx, name, { paused, now: this.#options.clock.now() });
     const key = scheduleKey(name.topicId, name.name);
-    tx.onApplied(() => this.#place({ key, nextAt: schedule.nextAt }));
+    tx.onApplied(() => this.#setNextRun({ key, nextAt: schedule.nextAt }));
     return schedule;
   }
 
@@ -211,10 +211,10 @@ export class ScheduleRunner {
   /** Stops all schedules. Operations that have already started still complete. */
   close(): void {
     for (const key of this.#entries.keys()) this.#forget(key);
-    this.#follower.close();
+    this.#corrector.close();
   }
 
-  #place({ key, nextAt }: Pick<SchedulePlace, "key" | "nextAt">): void {
+  #setNextRun({ key, nextAt }: Pick<NextScheduleRun, "key" | "nextAt">): void {
     let entry = this.#entries.get(key);
     if (entry === undefined) {
       entry = new Entry(key, (woken) => this.#onWake(woken));
@@ -226,7 +226,7 @@ export class ScheduleRunner {
   }
 
   #clockSetBack(): void {
-    this.#follower.doubt(Array.from(this.#entries.keys(), (key) => ({ key, isZoned: true })));
+    this.#corrector.doubt(Array.from(this.#entries.keys(), (key) => ({ key, isZoned: true })));
   }
 
   /**
@@ -244,7 +244,7 @@ export class ScheduleRunner {
     if (entry === undefined) return;
     this.#entries.delete(key);
     this.#waiting.delete(entry);
-    this.#follower.trust(key);
+    this.#corrector.trust(key);
     this.#options.alarm.cancel(entry);
     if (this.#entries.size > 0) return;
     this.#watch?.cancel();

@@ -162,7 +162,7 @@ export function scheduleDefinition(input: ScheduleInput): ScheduleDefinition {
 export function occurrenceEvent(schedule: ScheduleDefinition, instant: number): OccurrenceEvent {
   const { topic, name, payload, meta, jitterMs, priority = 0 } = schedule;
   const id = `${name}@${instant}`;
-  const at = Math.min(instant + (jitterMs === 0 ? 0 : spread(id) % (jitterMs + 1)), keyU48Max);
+  const at = Math.min(instant + (jitterMs === 0 ? 0 : hashText(id) % (jitterMs + 1)), keyU48Max);
   return { topic, id, at, payload, meta, priority };
 }
 
@@ -178,7 +178,7 @@ export function extraOccurrenceEvent(
 }
 
 /** Returns a 32-bit hash of the text: FNV-1a over UTF-16 units, then murmur3's finalizer. */
-function spread(text: string): number {
+function hashText(text: string): number {
   let hash = 0x811c9dc5;
   for (let at = 0; at < text.length; at++) {
     hash = Math.imul(hash ^ text.charCodeAt(at), 0x01000193);

@@ -10,7 +10,7 @@ import {
   listSchedules,
   putSchedule,
   readSchedule,
-  readSchedulePlace,
+  readNextScheduleRun,
   setSchedulePaused,
   publishDueOccurrences,
 } from "./schedules.ts";
@@ -81,7 +81,9 @@ test("listSchedules() lists one topic or all topics, whatever the names", () => 
     ["other"],
   );
   assert.equal(listSchedules(shard.tip).length, names.length + 1);
-  const places = [...shard.tip.range("", undefined)].flatMap((row) => readSchedulePlace(row) ?? []);
+  const places = [...shard.tip.range("", undefined)].flatMap(
+    (row) => readNextScheduleRun(row) ?? [],
+  );
   assert.deepEqual(
     places.map(({ key }) => readSchedule(shard.tip, key)?.name),
     listSchedules(shard.tip).map(({ name }) => name),

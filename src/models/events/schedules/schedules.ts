@@ -18,10 +18,10 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { isSameRule, nextInstant } from "./cron.ts";
 import { jsonValue, prefixEnd, readJson, scheduleKey, schedulesPrefix } from "../topics/rows.ts";
-import { MISSED_AFTER_MS, UNSET_CLOCK_MS } from "./due-occurrences.ts";
-import { forgetRuns, noteRuns } from "./past-runs.ts";
-import type { RunNote } from "./past-runs.ts";
-import { progressAt, progressBy } from "./schedule-progress.ts";
+import { MISSED_AFTER_MS, DOWNTIME_MS_MAX } from "./due-occurrences.ts";
+import { deletePastRuns, recordPastRuns } from "./past-runs.ts";
+import type { PastRunRecord } from "./past-runs.ts";
+import { correctScheduleProgress, advanceSchedule } from "./schedule-progress.ts";
 import { extraOccurrenceEvent, occurrenceEvent, scheduleDefinition } from "./schedule.ts";
 import type {
   OccurrenceEvent,
@@ -61,11 +61,11 @@ export function putSchedule(
   const key = scheduleKey(topicId, input.name);
   const before = readStored(tx, key);
   if (before !== undefined && !before.paused && isSameRule(before, definition)) {
-    const progress = progressAt(before, { now, latest: tx.now });
+    const progress = correctScheduleProgress(before, { now, latest: tx.now });
     return writeSchedule(tx, key, { ...definition, progress });
   }
   if (before !== undefined && !isSameRule(before, definition)) {
-    noteRuns(tx, key, [{ kind: "other rule", at: now, value: 0 }]);
+    recordPastRuns(tx, key, [{ kind: "other rule", at: now, value: 0 }]);
   }
   const paused = before?.paused ?? false;
   const nextAt = paused ? undefined : nextInstant(definition, now);
@@ -83,7 +83,7 @@ export function setSchedulePaused(
 ): Schedule {
   const key = scheduleKey(topicId, name);
   const before = getStored(tx, key, name);
-  if (before.paused === paused) return seen(before);
+  if (before.paused === paused) return toSchedule(before);
   const nextAt = paused ? undefined : nextInstant(before, now);
   const progress = { runs: before.progress.runs, nextAt, ranFrom: nextAt };
   return writeSchedule(tx, key, { ...before, paused, progress });
@@ -95,14 +95,14 @@ export function deleteSchedule(tx: Transaction, { topicId, name }: ScheduleName)
   if (tx.get(key) === undefined) return false;
   tx.delete(key);
   tx.delete(key + progressSuffix);
-  forgetRuns(tx, key);
+  deletePastRuns(tx, key);
   return true;
 }
 
 /** Returns the schedule with this key, or undefined if there is none. */
 export function readSchedule(view: ReadView, key: Key): Schedule | undefined {
   const schedule = readStored(view, key);
-  return schedule === undefined ? undefined : seen(schedule);
+  return schedule === undefined ? undefined : toSchedule(schedule);
 }
 
 /** Returns the schedules of a topic, or of all topics, ordered by topic id and name. */
@@ -112,13 +112,13 @@ export function listSchedules(view: ReadView, topicId?: number): Schedule[] {
   let definition: Uint8Array | undefined;
   for (const [key, value] of view.range(prefix, prefixEnd(prefix))) {
     if (!key.endsWith(progressEnding)) definition = value;
-    else if (definition !== undefined) schedules.push(seen(storedOf(definition, value)));
+    else if (definition !== undefined) schedules.push(toSchedule(storedOf(definition, value)));
   }
   return schedules;
 }
 
 /** The key of a schedule and its next occurrence. */
-export interface SchedulePlace {
+export interface NextScheduleRun {
   readonly key: Key;
   readonly nextAt: number | undefined;
   /** Whether `nextAt` was computed with the time zone database of this process. */
@@ -126,7 +126,7 @@ export interface SchedulePlace {
 }
 
 /** Reads a schedule's next occurrence from its progress row. Returns undefined for other rows. */
-export function readSchedulePlace([key, value]: Row): SchedulePlace | undefined {
+export function readNextScheduleRun([key, value]: Row): NextScheduleRun | undefined {
   if (!key.endsWith(progressEnding)) return undefined;
   const { nextAt, zones } = readJson<ScheduleProgress>(value);
   return { key: key.slice(0, -progressSuffix.length), nextAt, isZoned: zones === zoneRules };
@@ -171,7 +171,7 @@ export function publishDueOccurrences(
 ): PublishedOccurrences | undefined {
   const schedule = readStored(tx, key);
   if (schedule === undefined) return undefined;
-  const { occurrences, progress } = progressBy(schedule, now);
+  const { occurrences, progress } = advanceSchedule(schedule, now);
   let events = occurrences.map((instant) => occurrenceEvent(schedule, instant));
   const { lastRun } = progress;
   const skipsOverlap = schedule.overlap === "skip";
@@ -191,12 +191,15 @@ export function publishDueOccurrences(
   if (progress !== schedule.progress) {
     const last = skipsOverlap && run !== undefined ? { lastRun: run.id } : {};
     writeProgress(tx, key, { ...progress, ...last, runs: progress.runs + runs });
-    const notes = occurrences.map((at, index): RunNote => {
+    const notes = occurrences.map((at, index): PastRunRecord => {
       const value = publishedAt - at;
       const kind = error !== undefined ? "refused" : value < MISSED_AFTER_MS ? "ran" : "late";
       return { kind: index < events.length ? kind : "skipped", at, value };
     });
-    noteRuns(tx, key, [...missedBefore(occurrences[0] ?? now + 1, schedule.progress), ...notes]);
+    recordPastRuns(tx, key, [
+      ...missedBefore(occurrences[0] ?? now + 1, schedule.progress),
+      ...notes,
+    ]);
   }
   const refused = error && { refusal: { name: schedule.name, error } };
   return { published: runs, nextAt: progress.nextAt, ...refused };
@@ -205,8 +208,8 @@ export function publishDueOccurrences(
 /**
  * Returns a note for the instants missed between `nextAt` and `end`, unless the clock was wrong.
  */
-function missedBefore(end: number, { nextAt: at = end, ahead }: ScheduleProgress): RunNote[] {
-  const isMissed = at < end && end - at < UNSET_CLOCK_MS && ahead === undefined;
+function missedBefore(end: number, { nextAt: at = end, ahead }: ScheduleProgress): PastRunRecord[] {
+  const isMissed = at < end && end - at < DOWNTIME_MS_MAX && ahead === undefined;
   return isMissed ? [{ kind: "missed", at, value: end - at }] : [];
 }
 
@@ -237,7 +240,7 @@ export function publishExtraOccurrence(
     if (published === 0) continue;
     const last = schedule.overlap === "skip" ? { lastRun: event.id } : {};
     writeProgress(tx, key, { ...progress, ...last, runs });
-    noteRuns(tx, key, [{ kind: "extra", at: now, value: number }]);
+    recordPastRuns(tx, key, [{ kind: "extra", at: now, value: number }]);
     return { id: event.id, at: now, partition: partition[0] ?? 0, offset: offset[0] ?? 0 };
   }
 }
@@ -246,11 +249,15 @@ export function publishExtraOccurrence(
  * Corrects a schedule's progress for the current clock and time zone database. Returns its next
  * occurrence, or undefined if there is no such schedule.
  */
-export function followClock(tx: Transaction, key: Key, now: number): SchedulePlace | undefined {
+export function correctStoredSchedule(
+  tx: Transaction,
+  key: Key,
+  now: number,
+): NextScheduleRun | undefined {
   const schedule = readStored(tx, key);
   if (schedule === undefined) return undefined;
   const before = schedule.progress;
-  const progress = progressAt(schedule, { now, latest: tx.now });
+  const progress = correctScheduleProgress(schedule, { now, latest: tx.now });
   if (progress !== before || before.zones !== zoneRules) writeProgress(tx, key, progress);
   return { key, nextAt: progress.nextAt, isZoned: true };
 }
@@ -280,7 +287,7 @@ function writeSchedule(tx: Transaction, key: Key, schedule: StoredSchedule): Sch
   const row: DefinitionRow = { ...definition, payload };
   tx.put(key, jsonValue(row));
   writeProgress(tx, key, progress);
-  return seen(schedule);
+  return toSchedule(schedule);
 }
 
 /** Stores the progress with the time zone database's version. Undefined fields are omitted. */
@@ -289,6 +296,6 @@ function writeProgress(tx: Transaction, key: Key, progress: ScheduleProgress): v
 }
 
 /** Converts a stored schedule to the form that is returned to callers. */
-function seen({ progress: { nextAt, runs }, ...definition }: StoredSchedule): Schedule {
+function toSchedule({ progress: { nextAt, runs }, ...definition }: StoredSchedule): Schedule {
   return nextAt === undefined ? { ...definition, runs } : { ...definition, runs, nextAt };
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
-import { Alarm, elapsedTime } from "./alarm.ts";
+import { Alarm, monotonicAlarmTime } from "./alarm.ts";
 import type { AlarmTime, Sleeper } from "./alarm.ts";
 
 const wheel = { tickMs: 1, slots: 8 };
@@ -71,7 +71,7 @@ test("Alarm on the wall clock follows its steps", async () => {
 });
 
 test("Alarm on elapsed time ignores steps of the wall clock", async () => {
-  const { clock, alarm, woken, sleeper } = setUp(elapsedTime);
+  const { clock, alarm, woken, sleeper } = setUp(monotonicAlarmTime);
   alarm.setAfter(sleeper("a"), 1000);
   clock.step(3_600_000);
   await clock.advance(999);

@@ -13,7 +13,7 @@ export interface AlarmTime {
 }
 
 /** Returns a monotonic time source for timeouts, which changes of the wall clock do not affect. */
-export function elapsedTime(clock: Clock): AlarmTime {
+export function monotonicAlarmTime(clock: Clock): AlarmTime {
   const now = (): number => Math.floor(clock.monotonic());
   return { now, at: (at, fire) => clock.after(at - clock.monotonic(), fire) };
 }

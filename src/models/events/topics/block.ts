@@ -12,7 +12,7 @@
  *   …          the events, concatenated: Event messages as they were published
  *
  * All numbers are little-endian. The due index lists a block's pending events as the spans that
- * spansOf() returns. Blocks need no checksum, because the store and the log have their own.
+ * dueSpansOf() returns. Blocks need no checksum, because the store and the log have their own.
  */
 import { assert } from "../../../base/assert.ts";
 
@@ -136,7 +136,7 @@ export class Block {
 }
 
 /** Groups `count` events into due spans. Events for which `dueOf` returns -1 are skipped. */
-export function spansOf(count: number, dueOf: (position: number) => number): BlockSpan[] {
+export function dueSpansOf(count: number, dueOf: (position: number) => number): BlockSpan[] {
   const spans: BlockSpan[] = [];
   for (let k = 0; k < count;) {
     const due = dueOf(k);

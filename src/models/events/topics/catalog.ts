@@ -19,11 +19,11 @@ import {
   topicKey,
   topicPrefix,
 } from "./rows.ts";
-import { globalTopics, nameOf } from "../messages/topic-ref.ts";
+import { GLOBAL_TOPIC_NAMESPACE_ID, topicRefName } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { Partition } from "./partition.ts";
-import type { AwaitedTopic, TopicJobs, TopicRow, TopicSettings } from "./topic.ts";
-import { checkTopicSettings, movedAway, settingsOf, Topic, TOPICS_MAX } from "./topic.ts";
+import type { ProvisionalTopicState, TopicJobSettings, TopicRow, TopicSettings } from "./topic.ts";
+import { checkTopicSettings, topicMovedError, settingsOf, Topic, TOPICS_MAX } from "./topic.ts";
 
 interface Counters {
   nextTopicId: number;
@@ -91,7 +91,7 @@ export class Catalog {
 
   /** Returns the namespace id of the topic with this id. */
   namespaceOf(topicId: number): number {
-    return this.#namespaces.get(topicId) ?? globalTopics;
+    return this.#namespaces.get(topicId) ?? GLOBAL_TOPIC_NAMESPACE_ID;
   }
 
   find(topic: TopicRef): Topic | undefined {
@@ -103,7 +103,7 @@ export class Catalog {
   get(ref: TopicRef): Topic {
     const topic = this.find(ref);
     if (topic !== undefined) return topic;
-    throw new CronosError("NOT_FOUND", `Topic ${nameOf(ref)} does not exist`);
+    throw new CronosError("NOT_FOUND", `Topic ${topicRefName(ref)} does not exist`);
   }
 
   /** Returns whether the topic is open on this shard, or would be created here. */
@@ -119,7 +119,7 @@ export class Catalog {
       return topic;
     }
     if (topic !== undefined) this.onAway(topic);
-    throw movedAway(nameOf(ref));
+    throw topicMovedError(topicRefName(ref));
   }
 
   /** Works like findOpen(), but also throws if the topic is divided among shards. */
@@ -127,7 +127,7 @@ export class Catalog {
     const topic = this.findOpen(ref);
     if (topic?.isDivided !== true) return topic;
     this.onAway(topic);
-    throw movedAway(topic.name);
+    throw topicMovedError(topic.name);
   }
 
   /** Returns the topic, creating it if it does not exist. */
@@ -145,9 +145,10 @@ export class Catalog {
   }
 
   /**
-   * Returns the topic for a subscription, creating it provisionally if needed. See `AwaitedTopic`.
+   * Returns the topic for a subscription, creating it provisionally if needed. See
+   * `ProvisionalTopicState`.
    */
-  await(tx: Transaction, ref: TopicRef, awaited: AwaitedTopic): Topic {
+  await(tx: Transaction, ref: TopicRef, awaited: ProvisionalTopicState): Topic {
     const topic = this.findOpen(ref);
     if (topic === undefined) return this.#create(tx, ref, { ...this.defaults, awaited });
     if (topic.awaited === "forget" && awaited === "keep") this.#setAwaited(tx, topic, awaited);
@@ -183,7 +184,7 @@ export class Catalog {
   ensurePriority(tx: Transaction, topic: Topic, priority: number): number {
     const first = topic.firstPartition(priority);
     if (first >= 0) return first;
-    if (topic.isDivided) throw movedAway(topic.name);
+    if (topic.isDivided) throw topicMovedError(topic.name);
     const before = [...topic.priorities];
     const { length } = topic.partitions;
     topic.setPriorities([...before, priority]);
@@ -208,11 +209,11 @@ export class Catalog {
     this.#put(tx, topic);
   }
 
-  changeJobs(tx: Transaction, topic: Topic, change: TopicJobs): void {
+  changeJobs(tx: Transaction, topic: Topic, change: TopicJobSettings): void {
     const before = topic.jobs;
     const after = JSON.stringify({ ...before, ...change });
     if (after === JSON.stringify(before)) return;
-    topic.jobs = JSON.parse(after) as TopicJobs;
+    topic.jobs = JSON.parse(after) as TopicJobSettings;
     tx.onUndone(() => (topic.jobs = before));
     this.#put(tx, topic);
   }
@@ -303,7 +304,7 @@ export class Catalog {
   }
 
   #named(namespaceId: number): Map<string, Topic> | undefined {
-    return namespaceId === globalTopics ? this.#topics : this.#scoped.get(namespaceId);
+    return namespaceId === GLOBAL_TOPIC_NAMESPACE_ID ? this.#topics : this.#scoped.get(namespaceId);
   }
 
   #remember(topic: Topic): void {
@@ -312,7 +313,7 @@ export class Catalog {
     if (named === undefined) this.#scoped.set(namespaceId, (named = new Map()));
     named.set(name, topic);
     this.#byId.set(id, topic);
-    if (namespaceId !== globalTopics) this.#namespaces.set(id, namespaceId);
+    if (namespaceId !== GLOBAL_TOPIC_NAMESPACE_ID) this.#namespaces.set(id, namespaceId);
   }
 
   #forget({ namespaceId, name, id }: Topic): void {
@@ -323,7 +324,7 @@ export class Catalog {
     this.#namespaces.delete(id);
   }
 
-  #setAwaited(tx: Transaction, topic: Topic, awaited: AwaitedTopic | undefined): void {
+  #setAwaited(tx: Transaction, topic: Topic, awaited: ProvisionalTopicState | undefined): void {
     const before = topic.awaited;
     topic.awaited = awaited;
     tx.onUndone(() => {
@@ -335,9 +336,9 @@ export class Catalog {
   #create(
     tx: Transaction,
     ref: TopicRef,
-    { awaited, ...settings }: TopicSettings & { readonly awaited?: AwaitedTopic },
+    { awaited, ...settings }: TopicSettings & { readonly awaited?: ProvisionalTopicState },
   ): Topic {
-    checkTopicName(nameOf(ref));
+    checkTopicName(topicRefName(ref));
     if (this.size >= TOPICS_MAX) {
       throw new CronosError("TOO_LARGE", `Database must have at most ${TOPICS_MAX} topics`);
     }

@@ -1,5 +1,5 @@
 /** Defines due spans: runs of events with consecutive offsets and the same due time. */
-import { TimeCounts } from "./time-counts.ts";
+import { TimeHistogram } from "./time-counts.ts";
 
 /** A span in the due index, or about to fire. */
 export interface DueSpan {
@@ -16,7 +16,7 @@ export interface FiredSpan extends DueSpan {
 }
 
 /** Counts the pending events of a topic by due time. */
-export class DueCounts extends TimeCounts {
+export class DueCounts extends TimeHistogram {
   count({ due, count }: DueSpan, sign: 1 | -1): void {
     this.add(due, sign * count);
   }

@@ -26,7 +26,7 @@ export type BlockChange =
     };
 
 /** A new block that replaces a range of the old block's events. */
-export interface Piece extends BlockSource {
+export interface BlockPiece extends BlockSource {
   /** The position of the piece's first event in the old block. */
   readonly first: number;
   readonly sameDue: boolean;
@@ -35,12 +35,12 @@ export interface Piece extends BlockSource {
 }
 
 /** Returns the blocks that replace `block`. `isChanged` is 1 at each position to change. */
-export function changedBlock(block: Block, isChanged: Uint8Array, change: BlockChange): Piece[] {
+export function editBlock(block: Block, isChanged: Uint8Array, change: BlockChange): BlockPiece[] {
   const layout = layOut(block, isChanged, change);
   const dueOf = (k: number): number => {
     return change.kind === "reschedule" && isChanged[k] === 1 ? change.due : block.due(k);
   };
-  const pieces: Piece[] = [];
+  const pieces: BlockPiece[] = [];
   const bytesMax = layout.eventBytes > BLOCK_BYTES_MAX ? PIECE_BYTES : Number.POSITIVE_INFINITY;
   for (let first = 0; first < block.count;) {
     let end = first;
@@ -82,7 +82,7 @@ export function replaceBlock(
 ): void {
   const { block, isChanged, change } = edit;
   let added = -block.bytes.length;
-  for (const piece of changedBlock(block, isChanged, change)) {
+  for (const piece of editBlock(block, isChanged, change)) {
     const key = partition.blocksPrefix + keyU48(block.firstOffset + piece.first);
     writeBlock(tx.reserve(key, piece.size), piece, piece.sameDue);
     added += piece.size;

@@ -7,7 +7,7 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { FiredSpan } from "./due-span.ts";
 
 /** A consumer group's state in one partition, which receives the events that fire there. */
-export interface FiredListener {
+export interface GroupPartitionState {
   /** Receives fired spans once they are durable, in the order of their sequence numbers. */
   offer(spans: readonly FiredSpan[]): void;
   /** The sequence number before which all events are settled. */
@@ -17,14 +17,14 @@ export interface FiredListener {
   /** Whether the group ends with its subscription. Retention does not wait for such a group. */
   readonly ephemeral: boolean;
   /** Returns the state of a fired event in this group. */
-  whereIs(view: ReadView, event: FiredPlace): GroupEventState;
+  whereIs(view: ReadView, event: FiredEventLocation): GroupEventState;
   /** Stops further deliveries of an event that `tx` cancels. */
-  cancel(tx: Transaction, event: FiredPlace): void;
+  cancel(tx: Transaction, event: FiredEventLocation): void;
   /**
    * Makes the group skip the rescheduled copy, at `offset`, of an event that it has finished. If
    * the original was before the group's start position, the copy is still delivered.
    */
-  leaveOut(tx: Transaction, event: FiredPlace, offset: number): void;
+  leaveOut(tx: Transaction, event: FiredEventLocation, offset: number): void;
   /** Yields the rows of the group's retries and parked events. */
   rowsIn(view: ReadView): Iterable<{ readonly offset: number; readonly value: Uint8Array }>;
   /** Returns whether any event in [offset, end) is a retry, a parked event or a dead letter. */
@@ -34,7 +34,7 @@ export interface FiredListener {
 }
 
 /** The location of a fired event. `span` is undefined if the event was removed from its block. */
-export interface FiredPlace {
+export interface FiredEventLocation {
   readonly span: FiredSpan | undefined;
   readonly offset: number;
 }

@@ -4,7 +4,7 @@ import { PartitionFixture } from "../../../../test/support/partition-fixture.ts"
 import { shardTimeMs } from "../../../base/ids.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { findFiredSpan } from "./fired-place.ts";
-import { appendFired } from "./fired.ts";
+import { appendFiredLog } from "./fired.ts";
 
 test("findFiredSpan() skips a backlog that fired between an event's due time and the event", () => {
   const fixture = new PartitionFixture();
@@ -12,7 +12,7 @@ test("findFiredSpan() skips a backlog that fired between an event's due time and
   const count = 600;
   store.now = shardTimeMs(9000);
   const fire = (due: number, offset: number): void => {
-    store.run((tx) => appendFired(tx, partition, { spans: [{ due, offset, count: 1 }] }));
+    store.run((tx) => appendFiredLog(tx, partition, { spans: [{ due, offset, count: 1 }] }));
   };
   for (let offset = 0; offset < count; offset++) {
     fire(100 + (offset >> 3), offset);

@@ -9,7 +9,7 @@ import {
   firedRowSpanOf,
   firedRowStart,
   firedRowTime,
-  firstSequence,
+  firstFiredSequence,
 } from "./fired.ts";
 import type { Partition } from "./partition.ts";
 import { firedKeySequence } from "./rows.ts";
@@ -28,7 +28,7 @@ export function findFiredSpan(
   event: FiredEventKey,
 ): FiredSpan | undefined {
   // No event fires before it is due, and rows are in the order of the times of firing.
-  const log = { low: firstSequence(view, partition), high: partition.nextSequence };
+  const log = { low: firstFiredSequence(view, partition), high: partition.nextSequence };
   const from = firstSequenceSince(view, partition, { ...log, time: event.due });
   const found = searchBacklog(view, partition, { event, from });
   if (found !== undefined) return found;

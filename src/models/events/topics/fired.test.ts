@@ -4,14 +4,14 @@ import { RowStore } from "../../../../test/support/row-store.ts";
 import { shardTimeMs } from "../../../base/ids.ts";
 import type { Row } from "../../../store/base-tree.ts";
 import {
-  appendFired,
+  appendFiredLog,
   cutFiredRow,
   firedRowEnd,
   firedRowSpans,
   firedRowScheduledFrom,
   firedRowTime,
-  firstSequence,
-  readFired,
+  firstFiredSequence,
+  readFiredLog,
 } from "./fired.ts";
 import { Partition } from "./partition.ts";
 
@@ -33,11 +33,11 @@ function newLog() {
     partition,
     rows,
     row: (nth: number): Row => rows()[nth] as Row,
-    append: (more = runs) => store.run((tx) => appendFired(tx, partition, { spans: more })),
+    append: (more = runs) => store.run((tx) => appendFiredLog(tx, partition, { spans: more })),
   };
 }
 
-test("appendFired() numbers events in the order in which they fire", () => {
+test("appendFiredLog() numbers events in the order in which they fire", () => {
   const { append, partition, row, store } = newLog();
   store.now = shardTimeMs(77);
   assert.deepEqual(append(), runsFired);
@@ -50,12 +50,12 @@ test("appendFired() numbers events in the order in which they fire", () => {
   assert.deepEqual([firedRowTime(row(0)), firedRowScheduledFrom(row(0))], [77, 0]);
 });
 
-test("an undone appendFired() releases its sequence numbers", () => {
+test("an undone appendFiredLog() releases its sequence numbers", () => {
   const { append, partition, rows, store } = newLog();
   append();
   assert.throws(() =>
     store.run((tx) => {
-      appendFired(tx, partition, { spans: runs, scheduledFrom: 3 });
+      appendFiredLog(tx, partition, { spans: runs, scheduledFrom: 3 });
       throw new Error("Undone");
     }),
   );
@@ -71,10 +71,10 @@ test("cutFiredRow() keeps the last spans with their sequences and times", () => 
   store.run((tx) => cutFiredRow(tx, partition, { row: row(0), keep: 1 }));
   assert.deepEqual(firedRowSpans(row(0)), runsFired.slice(1));
   assert.deepEqual([firedRowEnd(row(0)), firedRowTime(row(0))], [5, 77]);
-  assert.equal(firstSequence(store, partition), 3);
+  assert.equal(firstFiredSequence(store, partition), 3);
   store.run((tx) => cutFiredRow(tx, partition, { row: row(0), keep: 0 }));
   assert.equal(rows().length, 0);
-  assert.equal(firstSequence(store, partition), 5);
+  assert.equal(firstFiredSequence(store, partition), 5);
 });
 
 test("cutFiredRow() cuts inside a span", () => {
@@ -83,15 +83,15 @@ test("cutFiredRow() cuts inside a span", () => {
   store.run((tx) => cutFiredRow(tx, partition, { row: row(0), keep: 2, skip: 2 }));
   const rest = { sequence: 2, due: 50, offset: 12, count: 1 };
   assert.deepEqual(firedRowSpans(row(0)), [rest, runsFired[1]]);
-  assert.deepEqual([firstSequence(store, partition), firedRowEnd(row(0))], [2, 5]);
+  assert.deepEqual([firstFiredSequence(store, partition), firedRowEnd(row(0))], [2, 5]);
 });
 
-test("readFired() cuts spans at both ends of the range", () => {
+test("readFiredLog() cuts spans at both ends of the range", () => {
   const { append, partition, store } = newLog();
   append();
   append([{ due: 60, offset: 20, count: 4 }]);
   const read = (from: number, to: number, eventsMax = 100) =>
-    readFired(store, partition, { from, to, eventsMax }).map(
+    readFiredLog(store, partition, { from, to, eventsMax }).map(
       ({ sequence, offset, count }) => `${sequence}:${offset}+${count}`,
     );
   const cases: readonly (readonly [number, number, readonly string[]])[] = [

@@ -26,7 +26,7 @@ const SPAN_BYTES = 16;
  * Appends the spans to the fired log as one row, and returns them with their sequence numbers. Pass
  * the smallest schedule time as `scheduledFrom` if any schedule time differs from its due time.
  */
-export function appendFired(
+export function appendFiredLog(
   tx: Transaction,
   partition: Partition,
   { spans, scheduledFrom = 0 }: { readonly spans: readonly DueSpan[]; scheduledFrom?: number },
@@ -91,7 +91,7 @@ export function firedRowEnd([key, value]: Row): number {
 /**
  * Returns the first sequence number in the fired log, or the next to be assigned if it is empty.
  */
-export function firstSequence(view: ReadView, partition: Partition): number {
+export function firstFiredSequence(view: ReadView, partition: Partition): number {
   for (const [key] of view.range(partition.firedPrefix, partition.firedEnd, { limit: 1 })) {
     return firedKeySequence(key);
   }
@@ -147,14 +147,14 @@ export function firedRowSpans([key, value]: Row): FiredSpan[] {
  * Returns the spans with sequence numbers in [from, to), trimmed to that range. It stops after the
  * row with which it has at least `eventsMax` events.
  */
-export function readFired(
+export function readFiredLog(
   view: ReadView,
   partition: Partition,
   range: { readonly from: number; readonly to: number; readonly eventsMax: number },
 ): FiredSpan[] {
   const spans: FiredSpan[] = [];
   let events = 0;
-  for (const row of view.range(rowKeyOf(view, partition, range.from), partition.firedEnd)) {
+  for (const row of view.range(firedRowKeyAt(view, partition, range.from), partition.firedEnd)) {
     if (firedKeySequence(row[0]) >= range.to || events >= range.eventsMax) break;
     for (const span of firedRowSpans(row)) {
       const cut = cutSpan(span, range.from, range.to);
@@ -169,7 +169,7 @@ export function readFired(
 /**
  * Returns the key of the row that contains `sequence`, or the key at which such a row would start.
  */
-export function rowKeyOf(view: ReadView, partition: Partition, sequence: number): string {
+export function firedRowKeyAt(view: ReadView, partition: Partition, sequence: number): string {
   const key = partition.firedPrefix + keyU48(sequence);
   const upTo = partition.firedPrefix + keyU48(sequence + 1);
   for (const row of view.range(partition.firedPrefix, upTo, { reverse: true, limit: 1 })) {

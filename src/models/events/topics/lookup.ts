@@ -3,7 +3,7 @@ import { keyU48 } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { Block } from "./block.ts";
 import { blockKeyOffset } from "./rows.ts";
-import { findId } from "../messages/stored-event.ts";
+import { findIdRange } from "../messages/stored-event.ts";
 import type { Partition } from "./partition.ts";
 
 /** Returns the block that contains `offset`, or undefined if it was removed or never written. */
@@ -21,7 +21,7 @@ export function findBlock(view: ReadView, partition: Partition, offset: number):
 }
 
 /** The byte ranges of a stored event and its id within its block, and the event's times. */
-export interface StoredPlace {
+export interface StoredEventBytes {
   readonly bytes: Buffer;
   readonly start: number;
   readonly end: number;
@@ -34,11 +34,11 @@ export interface StoredPlace {
 }
 
 /** Returns the event at `offset`, or undefined if not even its id is stored. */
-export function findStored(
+export function findStoredEvent(
   view: ReadView,
   partition: Partition,
   offset: number,
-): StoredPlace | undefined {
+): StoredEventBytes | undefined {
   const block = findBlock(view, partition, offset);
   if (block === undefined) return undefined;
   const position = offset - block.firstOffset;
@@ -46,7 +46,7 @@ export function findStored(
   if (length === 0) return undefined;
   const start = block.start(position);
   const end = start + length;
-  const id = findId(block.bytes, start, end);
+  const id = findIdRange(block.bytes, start, end);
   const { bytes, createdAt } = block;
   const due = block.due(position);
   const isRemoved = block.isRemoved(position);

@@ -20,7 +20,7 @@ export interface AttemptNote {
   readonly nextAt?: number | undefined;
 }
 
-export type Note =
+export type HistoryNote =
   | AttemptNote
   | { readonly kind: "cancelled" }
   | { readonly kind: "moved"; readonly from: number; readonly to: number }
@@ -28,24 +28,24 @@ export type Note =
   | { readonly kind: "redriven" | "purged"; readonly group: string };
 
 /** A note together with its time in Unix ms. */
-export type TimedNote = Note & { readonly time: number };
+export type TimedHistoryNote = HistoryNote & { readonly time: number };
 
-export interface Noted {
+export interface EventWithNote {
   readonly topic: PartitionOwner;
   /** The encoded Event message. */
   readonly event: Uint8Array;
-  readonly note: Note;
+  readonly note: HistoryNote;
 }
 
 /** Receives the history notes that operations on events produce. */
-export interface Notes {
-  note(tx: Transaction, noted: Noted): void;
+export interface HistoryRecorder {
+  note(tx: Transaction, noted: EventWithNote): void;
 }
 
 /**
  * Returns the note for a reschedule from `from` to `to`, or for a cancellation if `to` is
  * undefined.
  */
-export function changeNote(from: number, to: number | undefined): Note {
+export function changeNote(from: number, to: number | undefined): HistoryNote {
   return to === undefined ? { kind: "cancelled" } : { kind: "moved", from, to };
 }

@@ -1,8 +1,8 @@
 /** Holds the in-memory state of a topic's partition, which is the unit of event ordering. */
 import type { Key } from "../../../base/key.ts";
 import type { Sleeper } from "../timing/alarm.ts";
-import type { FiredListener } from "./fired-listener.ts";
-import { blocksPrefix, duesPrefix, firedLogPrefix, prefixEnd } from "./rows.ts";
+import type { GroupPartitionState } from "./fired-listener.ts";
+import { blocksPrefix, dueIndexPrefix, firedLogPrefix, prefixEnd } from "./rows.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 import type { DueCounts, DueSpan } from "./due-span.ts";
 import type { RowTally } from "./row-tally.ts";
@@ -49,7 +49,7 @@ export class Partition implements Sleeper {
   /** A lower bound of the due times in the due index, or Infinity if the index is empty. */
   nextDue = Number.POSITIVE_INFINITY;
   /** The state of each consumer group in this partition. */
-  readonly positions = new Set<FiredListener>();
+  readonly positions = new Set<GroupPartitionState>();
   /** The counts of pending events by due time. They are built when they are first requested. */
   dueTally: RowTally<DueSpan, DueCounts> | undefined;
 
@@ -59,7 +59,7 @@ export class Partition implements Sleeper {
     this.priority = priority;
     this.blocksPrefix = blocksPrefix(topic.id, number);
     this.blocksEnd = prefixEnd(this.blocksPrefix);
-    this.duesPrefix = duesPrefix(topic.id, number);
+    this.duesPrefix = dueIndexPrefix(topic.id, number);
     this.duesEnd = prefixEnd(this.duesPrefix);
     this.firedPrefix = firedLogPrefix(topic.id, number);
     this.firedEnd = prefixEnd(this.firedPrefix);

@@ -13,12 +13,12 @@
  * All numbers are little-endian. An event is settled if it is acknowledged or has moved to a retry,
  * parked or dead letter row. Gaps lie before `sequence`, are ascending, and do not touch.
  */
-export interface Gap {
+export interface UnsettledGap {
   readonly sequence: number;
   readonly count: number;
 }
 
-export interface Position {
+export interface StoredGroupPosition {
   readonly sequence: number;
   readonly offset: number;
   readonly offsetMin: number;
@@ -27,14 +27,14 @@ export interface Position {
    * `dueMin` applies only below this offset. Rows of earlier versions lack it, and have no limit.
    */
   readonly dueMinEnd?: number | undefined;
-  readonly gaps: readonly Gap[];
+  readonly gaps: readonly UnsettledGap[];
 }
 
 const GAPS_AT = 28;
 const GAP_BYTES = 10;
 const END_BYTES = 6;
 
-export function encodePosition(position: Position): Buffer {
+export function encodePosition(position: StoredGroupPosition): Buffer {
   const { gaps, dueMin, dueMinEnd } = position;
   const end = GAPS_AT + GAP_BYTES * gaps.length;
   const hasEnd = dueMin > 0 && dueMinEnd !== undefined;
@@ -54,9 +54,9 @@ export function encodePosition(position: Position): Buffer {
   return bytes;
 }
 
-export function decodePosition(value: Uint8Array): Position {
+export function decodePosition(value: Uint8Array): StoredGroupPosition {
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
-  const gaps: Gap[] = [];
+  const gaps: UnsettledGap[] = [];
   const end = GAPS_AT + GAP_BYTES * bytes.readUInt32LE(24);
   for (let at = GAPS_AT; at < end; at += GAP_BYTES) {
     gaps.push({ sequence: bytes.readUIntLE(at, 6), count: bytes.readUInt32LE(at + 6) });

@@ -20,11 +20,11 @@ const SLICE_ROWS = 1024;
 /** The direction of a change: 1 if an item was added, and -1 if it was removed. */
 export type Sign = 1 | -1;
 
-export interface Sums<Item> {
+export interface TallySums<Item> {
   count(item: Item, sign: Sign): void;
 }
 
-export class RowTally<Item, Kept extends Sums<Item>> {
+export class RowTally<Item, Kept extends TallySums<Item>> {
   readonly sums: Kept;
   readonly #end: Key;
   readonly #itemOf: (row: Row) => Item;

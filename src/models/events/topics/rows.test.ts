@@ -8,11 +8,11 @@ import {
   deadLetterKey,
   deadLettersPrefix,
   dedupPageKey,
-  dedupReachKey,
+  dedupCoverageKey,
   dedupSegmentKey,
   dueKeyOffset,
   dueKeyTime,
-  duesPrefix,
+  dueIndexPrefix,
   firedKeySequence,
   firedLogPrefix,
   groupKey,
@@ -38,7 +38,7 @@ test("every kind of row has the number it always had", () => {
     topicKey("t"),
     partitionKey(1, 0),
     blocksPrefix(1, 0),
-    duesPrefix(1, 0),
+    dueIndexPrefix(1, 0),
     groupKey(1, "g"),
     positionKey(1, 2, 0),
     retriesPrefix(1, 2),
@@ -46,7 +46,7 @@ test("every kind of row has the number it always had", () => {
     scheduleKey(1, "s"),
     dedupSegmentKey(1),
     dedupPageKey(1, 0),
-    dedupReachKey(1, 0),
+    dedupCoverageKey(1, 0),
     firedLogPrefix(1, 0),
   ];
   const starts = keys.map((key) => `${key[0]}${key.charCodeAt(1)}`);
@@ -58,7 +58,7 @@ test("every kind of row has the number it always had", () => {
 
 test("keys decode to the values that they were built from", () => {
   assert.equal(blockKeyOffset(blocksPrefix(7, 3) + keyU48(big)), big);
-  const due = duesPrefix(7, 3) + keyU48(12) + keyU48(big);
+  const due = dueIndexPrefix(7, 3) + keyU48(12) + keyU48(big);
   assert.deepEqual([dueKeyTime(due), dueKeyOffset(due)], [12, big]);
   assert.equal(firedKeySequence(firedLogPrefix(7, 3) + keyU48(5)), 5);
   assert.equal(groupKeyName(groupKey(7, "Gruppe ü")), "Gruppe ü");

@@ -64,7 +64,12 @@ import {
   readKeyU32,
   readKeyU48,
 } from "../../../base/key.ts";
-import { globalTopics, nameOf, namespaceOf, topicRef } from "../messages/topic-ref.ts";
+import {
+  GLOBAL_TOPIC_NAMESPACE_ID,
+  topicRefName,
+  namespaceOf,
+  topicRef,
+} from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 
 /** The first byte of every row key of the events model. */
@@ -84,10 +89,10 @@ const deadLetterPrefix = kind(8);
 const schedulePrefix = kind(9);
 export const dedupSegmentPrefix: Key = kind(10);
 const dedupPagePrefix = kind(11);
-export const dedupReachPrefix: Key = kind(12);
+export const dedupCoveragePrefix: Key = kind(12);
 const firedPrefix = kind(13);
 export const scopedTopicPrefix: Key = kind(14);
-export const deliveryKeyKey: Key = kind(15);
+export const deliverySecretKey: Key = kind(15);
 const leasePrefix = kind(16);
 const leftOutKind = kind(17);
 const parkedKind = kind(18);
@@ -100,14 +105,14 @@ const pastRunsKind = kind(24);
 const finishTimesKind = kind(25);
 const consumedKind = kind(26);
 const idChecksKind = kind(27);
-export const idsKeptKey: Key = kind(28);
+export const idUpgradeMarkerKey: Key = kind(28);
 const resultsKind = kind(29);
 export const batchPrefix: Key = kind(30);
 export const batchChildPrefix: Key = kind(31);
 const blockerKind = kind(32);
 const postponedKeyKind = kind(33);
 export const outboxPrefix: Key = kind(34);
-export const decidedStepPrefix: Key = kind(35);
+export const committedStepPrefix: Key = kind(35);
 export const bulkTaskProgressPrefix: Key = kind(36);
 
 /** The row kinds whose keys continue with the topic id. Deleting a topic deletes these rows. */
@@ -120,7 +125,7 @@ export const perTopicPrefixes: readonly Key[] = [
   retryPrefix,
   deadLetterPrefix,
   schedulePrefix,
-  dedupReachPrefix,
+  dedupCoveragePrefix,
   firedPrefix,
   leasePrefix,
   leftOutKind,
@@ -142,7 +147,7 @@ export const perTopicPrefixes: readonly Key[] = [
 
 /** The row kinds that belong to a partition, each with the position of its number in the key. */
 export const perPartitionPrefixes: ReadonlyMap<Key, number> = new Map([
-  ...[partitionPrefix, blockPrefix, duePrefix, dedupReachPrefix, firedPrefix].map((each) => {
+  ...[partitionPrefix, blockPrefix, duePrefix, dedupCoveragePrefix, firedPrefix].map((each) => {
     return [each, 6] as const;
   }),
   ...[finishTimesKind, consumedKind, idChecksKind, resultsKind].map((each) => [each, 6] as const),
@@ -162,8 +167,9 @@ export function prefixEnd(prefix: Key): Key {
 }
 
 export function topicKey(topic: TopicRef): Key {
-  if (namespaceOf(topic) === globalTopics) return topicPrefix + keyText(nameOf(topic));
-  return scopedTopicPrefix + keyU32(namespaceOf(topic)) + keyText(nameOf(topic));
+  if (namespaceOf(topic) === GLOBAL_TOPIC_NAMESPACE_ID)
+    return topicPrefix + keyText(topicRefName(topic));
+  return scopedTopicPrefix + keyU32(namespaceOf(topic)) + keyText(topicRefName(topic));
 }
 
 /** Decodes the key of a topic's row. */
@@ -188,7 +194,7 @@ export function blockKeyOffset(key: Key): number {
 }
 
 /** Returns the key prefix of the partition's due index. */
-export function duesPrefix(topicId: number, partition: number): Key {
+export function dueIndexPrefix(topicId: number, partition: number): Key {
   return duePrefix + keyU32(topicId) + keyU16(partition);
 }
 
@@ -289,7 +295,7 @@ export function failedRowsPrefix(rows: "retries" | "parked" | "dead", topicId: n
 }
 
 /** Returns the key prefix of the index of the group's dead letters by time of death. */
-export function deadTimesPrefix(topicId: number, groupId: number): Key {
+export function deadLetterIndexPrefix(topicId: number, groupId: number): Key {
   return deadTimePrefix + keyU32(topicId) + keyU32(groupId);
 }
 
@@ -329,8 +335,8 @@ export function dedupPageKey(segmentId: number, page: number): Key {
   return dedupPagesPrefix(segmentId) + keyU32(page);
 }
 
-export function dedupReachKey(topicId: number, partition: number): Key {
-  return dedupReachPrefix + keyU32(topicId) + keyU16(partition);
+export function dedupCoverageKey(topicId: number, partition: number): Key {
+  return dedupCoveragePrefix + keyU32(topicId) + keyU16(partition);
 }
 
 export function finishTimesPrefix(topicId: number, partition: number): Key {
@@ -369,7 +375,7 @@ export function readLeaseKey(key: Key): { partition: number; offset: number } {
 }
 
 /** Returns the key prefix of the events that the group skips, in one partition or in all. */
-export function leftOutPrefix(topicId: number, groupId: number, partition?: number): Key {
+export function skippedEventsPrefix(topicId: number, groupId: number, partition?: number): Key {
   const prefix = leftOutKind + keyU32(topicId) + keyU32(groupId);
   return partition === undefined ? prefix : prefix + keyU16(partition);
 }
@@ -403,7 +409,7 @@ export function postponedKeysPrefix(topicId: number, groupId: number): Key {
   return postponedKeyKind + keyU32(topicId) + keyU32(groupId);
 }
 
-export function readLeftOutOffset(key: Key): number {
+export function readSkippedEventOffset(key: Key): number {
   return readKeyU48(key, 12);
 }
 

@@ -15,7 +15,7 @@ export interface TimeSlot {
   readonly count: number;
 }
 
-export class TimeCounts {
+export class TimeHistogram {
   #level = 0;
   /** The count of each slot, keyed by floor(time / width). */
   #counts = new Map<number, number>();
@@ -77,7 +77,7 @@ export function binOf(edges: readonly number[], time: number): number {
 }
 
 /** Distributes a slot's count over the bins that it overlaps, assuming evenly distributed times. */
-export function shareEvenly(slot: TimeSlot, edges: readonly number[], bins: number[]): void {
+export function distributeOverBins(slot: TimeSlot, edges: readonly number[], bins: number[]): void {
   const { from, to, count } = slot;
   if (count === 0) return;
   const before = (edge: number): number => {

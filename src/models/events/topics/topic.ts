@@ -9,7 +9,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { movedError } from "../../../base/outcome.ts";
 import type { Retry } from "../messages/retry-policy.ts";
 import { Partition } from "./partition.ts";
-import { nameOf, namespaceOf, topicRef } from "../messages/topic-ref.ts";
+import { topicRefName, namespaceOf, topicRef } from "../messages/topic-ref.ts";
 import type { TopicRef } from "../messages/topic-ref.ts";
 
 /** The settings of a topic. TopicSettings in engine/events/events-api.ts describes the fields. */
@@ -67,7 +67,7 @@ export interface FailurePolicy {
 }
 
 /** The topic settings that the job features (retry policies, dead-letter topics, batches) use. */
-export interface TopicJobs extends FailurePolicy {
+export interface TopicJobSettings extends FailurePolicy {
   /**
    * Set once the topic has had an event of a batch. Other topics skip the lookup of batch links.
    */
@@ -83,14 +83,14 @@ export interface TopicRow extends TopicSettings {
   /** The priorities other than 0, in the order of their partitions. */
   readonly priorities?: readonly number[];
   /** Set while the topic exists only because a consumer subscribed to it. */
-  readonly awaited?: AwaitedTopic;
+  readonly awaited?: ProvisionalTopicState;
   /** Set while the topic is closed on this shard. See Topic.away. */
   readonly away?: number | undefined;
   /** `homes`, `held` and `keyless` store the corresponding fields of `Topic`. */
   readonly homes?: readonly number[] | undefined;
   readonly held?: readonly number[] | undefined;
   readonly keyless?: boolean | undefined;
-  readonly jobs?: TopicJobs;
+  readonly jobs?: TopicJobSettings;
 }
 
 /**
@@ -99,7 +99,7 @@ export interface TopicRow extends TopicSettings {
  * With "keep" it stays, because a consumer did not start at "earliest" and needs its stored
  * position.
  */
-export type AwaitedTopic = "forget" | "keep";
+export type ProvisionalTopicState = "forget" | "keep";
 
 /** Extracts the settings from a topic's row. */
 export function settingsOf(row: TopicRow): TopicSettings {
@@ -126,10 +126,10 @@ export class Topic {
   /** This shard's partitions, indexed by partition number. */
   readonly #numbered: (Partition | undefined)[] = [];
   settings: TopicSettings;
-  jobs: TopicJobs;
+  jobs: TopicJobSettings;
   /** Whether deliveries of the topic's events are paused. */
   isPaused: boolean;
-  awaited: AwaitedTopic | undefined;
+  awaited: ProvisionalTopicState | undefined;
   /**
    * Set if the topic is closed on this shard, and so has no partitions or groups here. On the meta
    * shard, the value is the shard that has the topic's events. See docs/design/shards.md.
@@ -154,7 +154,7 @@ export class Topic {
   isLeaving = false;
 
   constructor(ref: TopicRef, row: TopicRow) {
-    this.name = nameOf(ref);
+    this.name = topicRefName(ref);
     this.namespaceId = namespaceOf(ref);
     this.id = row.id;
     this.createdAt = row.createdAt;
@@ -268,7 +268,7 @@ export class Topic {
     const partition = this.#numbered[number];
     if (partition !== undefined) return partition;
     const isKnown = Number.isInteger(number) && number >= 0 && number < this.partitionCount;
-    if (isKnown) throw movedAway(this.name);
+    if (isKnown) throw topicMovedError(this.name);
     throw new CronosError(
       "INVALID_ARGUMENT",
       `Partition of ${this.name} must be from 0 to ${this.partitionCount - 1}: got ${number}`,
@@ -282,7 +282,7 @@ export class Topic {
   }
 }
 
-export function movedAway(name: string): CronosError {
+export function topicMovedError(name: string): CronosError {
   const topic = name === "" ? "A topic" : `Topic ${name}`;
   const text = `${topic} is moving between shards: nothing was done, send it again`;
   return movedError(text);

@@ -5,7 +5,7 @@
  */
 import type { Schedule } from "../../../engine/events/events-api.ts";
 import { pageLimit, throwInvalidPageToken } from "../../../engine/common/page.ts";
-import { PageRoom, answerBytes } from "../../../models/events/topics/page-size.ts";
+import { PageByteBudget, eventResponseBytes } from "../../../models/events/topics/page-size.ts";
 import { scheduleMessage } from "../messages/convert-messages.ts";
 import type { ListSchedulesRequest, ListSchedulesResponse } from "../messages/messages.ts";
 
@@ -28,7 +28,7 @@ export function schedulePage(
     .map((schedule) => ({ schedule, place: place(schedule) }))
     .filter((each) => each.place > after)
     .toSorted((a, b) => (a.place < b.place ? -1 : 1));
-  const room = new PageRoom();
+  const room = new PageByteBudget();
   const most = pageLimit(limit === 0 ? undefined : limit);
   const over = rest.findIndex(({ schedule }, index) => {
     return index === most || !room.take(scheduleBytes(schedule));
@@ -55,5 +55,5 @@ function placeOf(token: string): string {
 }
 
 function scheduleBytes(schedule: Schedule): number {
-  return answerBytes({ ...schedule, id: schedule.name }) + SCHEDULE_BYTES;
+  return eventResponseBytes({ ...schedule, id: schedule.name }) + SCHEDULE_BYTES;
 }
