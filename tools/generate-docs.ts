@@ -14,7 +14,7 @@ import { join } from "node:path";
 import { routes } from "../src/protocols/http/routes.ts";
 import { declaration, environmentName, settingNames } from "../src/server/config/declaration.ts";
 import type { Setting } from "../src/server/config/setting.ts";
-import { alone } from "../src/protocols/http/route.ts";
+import { standaloneClusterView } from "../src/protocols/http/route.ts";
 import { ServerMetrics } from "../src/server/metrics/server-metrics.ts";
 import { isMainModule, projectRoot } from "./source-tree.ts";
 
@@ -60,7 +60,7 @@ function settingsTable(): string {
 
 async function metricsTable(): Promise<string> {
   const metrics = new ServerMetrics();
-  metrics.observeCluster(() => alone);
+  metrics.observeCluster(() => standaloneClusterView);
   const text = await metrics.describe();
   const rows = [...text.matchAll(/^# HELP (cronosdb_\w+) (.+)\n# TYPE \w+ (\w+)$/gm)].map(
     ([, name, help, type]) => `| \`${name}\` | ${type} | ${help} |`,

@@ -16,7 +16,7 @@ import { sleep, within } from "../ports/sleep.ts";
 import { processesNeeded } from "../sharding/placement/plan.ts";
 import { clusterPlace } from "./cluster-place.ts";
 import type { LeaderRoute } from "../protocols/leader-route.ts";
-import { alone } from "../protocols/http/route.ts";
+import { standaloneClusterView } from "../protocols/http/route.ts";
 import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 import { LeaderRoutes } from "./leader-routes.ts";
 import { NodePorts } from "./node-ports.ts";
@@ -154,7 +154,7 @@ export class ClusterServer {
 
   readonly #cluster = (): ClusterView => {
     const node = this.#options.config.engine.nodeId;
-    const view = this.#opened?.view ?? { ...alone, node };
+    const view = this.#opened?.view ?? { ...standaloneClusterView, node };
     const replicas = this.#opened?.process?.roster.replicas;
     if (replicas === undefined) return view;
     // Show a follower that lacks a shard as "joining": operators check the role before stopping a

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { leaderWaitMs } from "../cluster/deadlines.ts";
 import type { OpenNode } from "../engine/open/open-node.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { alone } from "../protocols/http/route.ts";
+import { standaloneClusterView } from "../protocols/http/route.ts";
 import { LeaderRoutes } from "./leader-routes.ts";
 
 test("LeaderRoutes waits for a leader, but not for ever", async () => {
@@ -14,7 +14,7 @@ test("LeaderRoutes waits for a leader, but not for ever", async () => {
   const routes = new LeaderRoutes({
     clock,
     node: Promise.resolve(node as unknown as OpenNode),
-    cluster: () => alone,
+    cluster: () => standaloneClusterView,
     waitMs: leaderWaitMs(),
     refusal: () => own.refusal,
   });

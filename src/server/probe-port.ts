@@ -10,7 +10,7 @@
  */
 import type { Socket } from "node:net";
 import type { Timer } from "../ports/clock.ts";
-import { addressesOf } from "../protocols/http/tls-connections.ts";
+import { listenAddressesOf } from "../protocols/http/tls-connections.ts";
 import { openPort } from "../protocols/open-port.ts";
 import type { Acceptor, OpenedPort, OpenPort, PortAddress } from "../protocols/open-port.ts";
 import { probeResponder } from "./probe-responder.ts";
@@ -117,7 +117,7 @@ export class ProbePort {
       accept: (socket) => this.admit(socket, () => this.#acceptor?.accept(socket)),
       acceptRelayed: (connection) => this.#acceptor?.acceptRelayed(connection),
     };
-    const [first = host, ...more] = await addressesOf(host);
+    const [first = host, ...more] = await listenAddressesOf(host);
     const main = await openPort({ host: first, port }, acceptor);
     const others = await Promise.all(
       more.map((each) => openPort({ host: each, port: main.port }, acceptor).catch(() => {})),

@@ -6,7 +6,7 @@
  * need a restart keep their value, and are reported at each reload until then.
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
-import type { Reloaded } from "../protocols/http/server-control.ts";
+import type { ReloadResult } from "../protocols/http/server-control.ts";
 import { checkBackupDirectory } from "./config/backup-directory.ts";
 import { declaration, settingNames } from "./config/declaration.ts";
 import type { SettingName, SettingValues } from "./config/declaration.ts";
@@ -68,7 +68,7 @@ export class RunningSettings {
   /**
    * Reloads the settings and logs the result. If it throws INVALID_ARGUMENT, nothing has changed.
    */
-  reload(): Reloaded {
+  reload(): ReloadResult {
     const { log } = this.#parts;
     const before = this.#values;
     const needRestart = this.#takeNew();

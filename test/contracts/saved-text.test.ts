@@ -11,7 +11,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import type { CoreDatabase } from "../../src/engine/library/database-api.ts";
 import { open } from "../../src/engine/open/open.ts";
-import { linesOfJson } from "../../src/protocols/http/influx/json-points.ts";
+import { jsonToLineProtocol } from "../../src/protocols/http/influx/json-points.ts";
 import { parseJson } from "../../src/protocols/http/read-body.ts";
 import { UdpListener } from "../../src/protocols/udp/listen.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
@@ -133,7 +133,7 @@ const json = '{\n  "node-id": "node-7", "data-dir": "Köln",\n  "max-retries": 7
 test("JSON: HTTP bodies are handled in every encoding", async () => {
   await checkSaved(json, async (bytes) => parseJson(bytes));
   const points = '[\n{"name": "m", "columns": ["ö"],\n "points": [[1.5]]}\n]';
-  const read = async (bytes: Buffer) => [...linesOfJson(bytes, "ms")].filter(Boolean);
+  const read = async (bytes: Buffer) => [...jsonToLineProtocol(bytes, "ms")].filter(Boolean);
   await checkSaved(points, read);
   await checkSaved(points.replace("[1.5]", `${"[1.5],".repeat(12_000)}[2]`), read);
 });

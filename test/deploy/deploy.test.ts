@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
 import { after, before, test } from "node:test";
-import { alone } from "../../src/protocols/http/route.ts";
+import { standaloneClusterView } from "../../src/protocols/http/route.ts";
 import { ServerMetrics } from "../../src/server/metrics/server-metrics.ts";
 import { projectRoot } from "../../tools/source-tree.ts";
 import { FakeEvents } from "../support/fake-events.ts";
@@ -34,7 +34,7 @@ test("the image runs as configured in compose.yaml and can be restored to a new 
 
 test("alerts and the dashboard only use metrics that a node exports", async () => {
   const metrics = new ServerMetrics();
-  metrics.observeCluster(() => alone);
+  metrics.observeCluster(() => standaloneClusterView);
   metrics.httpRequest({ method: "GET", path: "/", status: 200, durationMs: 1 });
   metrics.grpcCall({ method: "Publish", code: "OK", details: "", durationMs: 1 });
   const { text } = await metrics.text(new FakeEvents());

@@ -2,17 +2,24 @@
  * The permission table for time series, which use per-database grants instead of ACL command rules.
  * Each statement runs over both HTTP and gRPC.
  */
-import { readRequest, writeRequest } from "../../src/protocols/http/influx/prometheus/messages.ts";
+import {
+  readRequestCodec,
+  writeRequestCodec,
+} from "../../src/protocols/http/influx/prometheus/messages.ts";
 import { packSnappy } from "../../src/base/snappy.ts";
 import { inTransaction } from "./operation.ts";
 import type { Operation } from "./operation.ts";
 
 const labels = [{ name: "__name__", value: "boiler" }];
 const samples = [{ value: 1, timestamp: 1 }];
-const prometheusPoints = packSnappy(writeRequest.encode({ timeseries: [{ labels, samples }] }));
+const prometheusPoints = packSnappy(
+  writeRequestCodec.encode({ timeseries: [{ labels, samples }] }),
+);
 const metrics = [{ name: "boiler", gauge: { dataPoints: [{ timeUnixNano: 1, asDouble: 1 }] } }];
 const matchers = [{ type: 0, name: "__name__", value: "boiler" }];
-const prometheusQuery = packSnappy(readRequest.encode({ queries: [{ from: 0, to: 2, matchers }] }));
+const prometheusQuery = packSnappy(
+  readRequestCodec.encode({ queries: [{ from: 0, to: 2, matchers }] }),
+);
 
 const points: readonly Operation[] = [
   {

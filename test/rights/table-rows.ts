@@ -4,7 +4,7 @@ import type { Operation } from "../../src/engine/operations/operation.ts";
 import { operations } from "../../src/engine/operations/table.ts";
 import { operationOfRpc } from "../../src/protocols/grpc/messages/rpc-operations.ts";
 import { routes } from "../../src/protocols/http/routes.ts";
-import type { Call } from "../../src/protocols/mongo/command.ts";
+import type { CommandCall } from "../../src/protocols/mongo/command.ts";
 import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { CommandArguments } from "../../src/protocols/mongo/request/arguments.ts";
 import { documentOf } from "../support/documents-fixture.ts";
@@ -38,7 +38,7 @@ function candidateOf(request: Request): Partial<Operation> | undefined {
       if (typeof decode !== "function") return undefined;
       const command = documentOf({ ...request.command });
       const args = CommandArguments.within(command, request.database ?? "db");
-      return decode({ args } as Call)[0]?.operation;
+      return decode({ args } as CommandCall)[0]?.operation;
     }
     case "InfluxQL statement":
       return undefined;

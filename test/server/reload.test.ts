@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { productVersion } from "../../src/base/product-version.ts";
-import type { Reloaded, ServerStatus } from "../../src/protocols/http/server-control.ts";
+import type { ReloadResult, ServerStatus } from "../../src/protocols/http/server-control.ts";
 import { followingServer } from "../support/following-server.ts";
 import { wholeServer } from "../support/whole-server.ts";
 
@@ -14,7 +14,7 @@ async function reloadable(t: TestContext, first: Readonly<Record<string, string>
   const reload = async (changes: typeof first, headers: Record<string, string> = {}) => {
     Object.assign(flags, changes);
     const response = await ask("/api/v1/reload", { method: "POST", headers });
-    return { status: response.status, body: (await response.json()) as Reloaded };
+    return { status: response.status, body: (await response.json()) as ReloadResult };
   };
   return { ...server, ask, reload };
 }

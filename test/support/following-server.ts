@@ -6,7 +6,7 @@ import { connect } from "node:net";
 import type { TestContext } from "node:test";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { CronosError } from "../../src/base/errors.ts";
-import { alone } from "../../src/protocols/http/route.ts";
+import { standaloneClusterView } from "../../src/protocols/http/route.ts";
 import type { RelayedConnection } from "../../src/protocols/open-port.ts";
 import { openPort } from "../../src/protocols/open-port.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
@@ -31,7 +31,11 @@ export async function followingServer(t: TestContext) {
   /** While `breaks` is set, new connections to the leader are closed immediately. */
   const state = { leads: true, refreshed: 0, breaks: false, catchUp: async () => true };
   const cluster = () => {
-    return { ...alone, node: "follower", leader: state.leads ? "leader" : undefined };
+    return {
+      ...standaloneClusterView,
+      node: "follower",
+      leader: state.leads ? "leader" : undefined,
+    };
   };
   const server = await Server.start(config, {
     ...parts,

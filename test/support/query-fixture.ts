@@ -18,7 +18,7 @@ import type { QueryLimits } from "../../src/engine/common/settings.ts";
 import { seriesStatistics } from "../../src/engine/series/show/server-figures.ts";
 import { SeriesWriteService } from "../../src/engine/series/results/write-service.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
-import { jsonDocument } from "../../src/protocols/http/influx/encode-json.ts";
+import { encodeJsonDocument } from "../../src/protocols/http/influx/encode-json.ts";
 import { openTestShard } from "./test-shard.ts";
 import type { TestShard } from "./test-shard.ts";
 
@@ -68,7 +68,7 @@ export async function openQueryFixture(
     const rest = { database: "db", policy: "", isReadOnly: false, chunkRows: 1000 };
     const events = queries.run({ statements, text, ...rest, ...request });
     let json = "";
-    for await (const piece of jsonDocument(events, 1n)) json += piece;
+    for await (const piece of encodeJsonDocument(events, 1n)) json += piece;
     return json.trim().replace(/^\{"results":\[\{"statement_id":0,?(.*)\}\]\}$/, "$1");
   };
   if (lines !== "") await write(lines);

@@ -4,7 +4,7 @@ import type { MemoryDatabase } from "../../src/engine/open/open.ts";
 import { localQueryCaller } from "../../src/engine/series/results/query-asker.ts";
 import type { SendPoints } from "../../src/engine/series/standing/subscription-sender.ts";
 import { parseQuery } from "../../src/influxql/parse.ts";
-import { jsonDocument } from "../../src/protocols/http/influx/encode-json.ts";
+import { encodeJsonDocument } from "../../src/protocols/http/influx/encode-json.ts";
 import { turn } from "./test-shard.ts";
 
 export interface SeriesEngine {
@@ -39,7 +39,7 @@ export async function openSeriesEngine(sendPoints?: SendPoints): Promise<SeriesE
     const rest = { database: "db", policy: "", isReadOnly: false, chunkRows: 1000, asker };
     const events = engine.queries.run({ statements: parseQuery(text), text, ...rest });
     let json = "";
-    for await (const piece of jsonDocument(events, 1n)) json += piece;
+    for await (const piece of encodeJsonDocument(events, 1n)) json += piece;
     await settle();
     return json.trim().replace(/^\{"results":\[\{"statement_id":0,?(.*)\}\]\}$/, "$1");
   };

@@ -1,9 +1,9 @@
 /** Declares the types of the server responses that the shell reads. */
 import type { StoredScheduleBody } from "../../protocols/http/event-json.ts";
-import type { lifeFields, NoticeBody } from "../../protocols/http/monitor/monitor-json.ts";
+import type { lifecycleFields, NoticeBody } from "../../protocols/http/monitor/monitor-json.ts";
 import type { Group } from "../../protocols/http/routes/group-routes.ts";
 import type { TaskBody } from "../../protocols/http/routes/task-routes.ts";
-import type { DeadError } from "../../protocols/http/routes/monitor-routes.ts";
+import type { DeadLetterErrorBody } from "../../protocols/http/routes/monitor-routes.ts";
 import type { Topic } from "../../protocols/http/routes/topic-routes.ts";
 import type { Workflow } from "../../protocols/http/routes/workflow-routes.ts";
 import type { ValueOf } from "../../protocols/http/schema.ts";
@@ -19,7 +19,7 @@ export type ScheduleAnswer = Pick<
   ValueOf<typeof StoredScheduleBody>,
   "topic" | "name" | "cron" | "timeZone" | "paused" | "nextAt" | "runs"
 > & { readonly lastRun?: { readonly outcome: string } };
-export type ErrorAnswer = Omit<ValueOf<typeof DeadError>, "example">;
+export type ErrorAnswer = Omit<ValueOf<typeof DeadLetterErrorBody>, "example">;
 export type TaskResponse = ValueOf<typeof TaskBody>;
 export type WorkflowAnswer = ValueOf<typeof Workflow>;
 export type Backlog = Pick<TopicAnswer, "waiting" | "retrying" | "out" | "dead" | "oldestDueAt">;
@@ -50,7 +50,7 @@ export type NoteAnswer = Omit<ValueOf<typeof NoticeBody>, "id"> & { readonly id?
 
 export interface LifeAnswer extends EventAnswer {
   readonly state: string;
-  readonly groups: ValueOf<typeof lifeFields.groups>;
+  readonly groups: ValueOf<typeof lifecycleFields.groups>;
   readonly history: readonly NoteAnswer[];
 }
 

@@ -12,7 +12,7 @@ interface BusyConnection {
   requests: number;
 }
 
-export interface Admission {
+export interface AdmitRequestOptions {
   readonly limits: Limits;
   readonly place: RequestScope;
   /** The size of the body, as far as it is known before the body is read. */
@@ -22,7 +22,10 @@ export interface Admission {
 const connections = new WeakMap<object, BusyConnection>();
 
 /** Counts the request against the rate and connection limits. Throws LIMIT_EXCEEDED. */
-export function admitRequest(reply: FastifyReply, { limits, place, bodyBytes }: Admission): void {
+export function admitRequest(
+  reply: FastifyReply,
+  { limits, place, bodyBytes }: AdmitRequestOptions,
+): void {
   const { socket, url } = reply.request;
   const amounts = { requests: 1, bytes: url.length + bodyBytes };
   // The client may have disconnected during the password check. It gets no connection slot, because

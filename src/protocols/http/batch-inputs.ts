@@ -6,13 +6,13 @@ import { toCronosError } from "../../base/errors.ts";
 import type { BatchError, BatchReceipt, EventInput } from "../../engine/events/events-api.ts";
 import type { EventBody } from "./event-json.ts";
 import { eventInput } from "./event-json.ts";
-import type { Check, ValueOf } from "./schema.ts";
+import type { Validator, ValueOf } from "./schema.ts";
 
 export interface BatchOptions {
   readonly topic: string;
   /** The current time in Unix ms, from which `delayMs` counts. */
   readonly now: number;
-  readonly check: Check<ValueOf<typeof EventBody>>;
+  readonly check: Validator<ValueOf<typeof EventBody>>;
 }
 
 export class BatchInputs {
@@ -20,7 +20,7 @@ export class BatchInputs {
   readonly right: EventInput[] = [];
   readonly #options: BatchOptions;
   /** Positions of the valid events in the request. */
-  readonly #places: number[] = [];
+  readonly #positions: number[] = [];
   readonly #errors: BatchError[] = [];
 
   constructor(options: BatchOptions) {
@@ -33,7 +33,7 @@ export class BatchInputs {
     const field = `body.events.${index}`;
     try {
       this.right.push(eventInput(check(event, field), { topic, now, field }));
-      this.#places.push(index);
+      this.#positions.push(index);
     } catch (thrown) {
       const { kind, code, message } = toCronosError(thrown);
       if (kind !== "request") throw thrown;
@@ -44,7 +44,7 @@ export class BatchInputs {
   /** Merges the engine's receipt for the valid events with the validation errors. */
   receipt(of: BatchReceipt): BatchReceipt {
     const refused = of.errors.map((error) => {
-      return { ...error, index: this.#places[error.index] ?? error.index };
+      return { ...error, index: this.#positions[error.index] ?? error.index };
     });
     const errors = [...this.#errors, ...refused].toSorted((a, b) => a.index - b.index);
     return { ...of, errors };

@@ -4,13 +4,13 @@ import { connect } from "node:net";
 import type { Socket } from "node:net";
 import { test } from "node:test";
 import fastify from "fastify";
-import { BODIES_BYTES_MAX, limitBodies } from "./body-room.ts";
+import { TOTAL_BODY_BYTES_MAX, limitTotalBodyBytes } from "./body-room.ts";
 import { httpError } from "./http-errors.ts";
 
-test("limitBodies() rejects a large body while other bodies use up the capacity", async (t) => {
-  const server = fastify({ bodyLimit: BODIES_BYTES_MAX * 2 });
+test("limitTotalBodyBytes() rejects a large body while other bodies use up the capacity", async (t) => {
+  const server = fastify({ bodyLimit: TOTAL_BODY_BYTES_MAX * 2 });
   t.after(() => server.close());
-  limitBodies(server);
+  limitTotalBodyBytes(server);
   server.setErrorHandler((error, _request, reply) => {
     return reply.code(httpError(error, { bytesMax: 0 }).status).send("");
   });
@@ -23,7 +23,7 @@ test("limitBodies() rejects a large body while other bodies use up the capacity"
     return socket;
   };
   const answer = async (socket: Socket): Promise<string> => String((await once(socket, "data"))[0]);
-  const first = begin(BODIES_BYTES_MAX + 1);
+  const first = begin(TOTAL_BODY_BYTES_MAX + 1);
   const small = begin(1000);
   small.write("x".repeat(1000));
   assert.match(await answer(small), / 200 /);

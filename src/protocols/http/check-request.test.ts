@@ -22,7 +22,7 @@ const server = createServer({
   onFault: (fault) => assert.fail(fault),
 });
 
-test("checkedRequest() rejects invalid input and names the field, the value and what it expected", async () => {
+test("validateRequest() rejects invalid input and names the field, the value and what it expected", async () => {
   const events = "/api/v1/topics/t/events";
   const good = { id: "a", payload: "x" };
   const fields = "one of id, at, delayMs, payload, payloadBase64, meta, priority";

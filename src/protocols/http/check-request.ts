@@ -10,12 +10,12 @@ import { CronosError } from "../../base/errors.ts";
 import { invalid, oneOfNames } from "../../base/invalid-argument.ts";
 import { countWithNoun } from "../../engine/operations/audit-texts.ts";
 import { coerceQuery } from "./coerce-query.ts";
-import { isInNamespace, namespaceParameter } from "./route.ts";
+import { isNamespacedRoute, namespaceParameter } from "./route.ts";
 import type { Route, RouteRequest } from "./route.ts";
-import type { Check, JsonSchema, Schema } from "./schema.ts";
+import type { Validator, JsonSchema, Schema } from "./schema.ts";
 
 /** A validation error from ajv. The `verbose` option adds `data` and `parentSchema`. */
-interface Fault {
+interface AjvError {
   readonly keyword: string;
   readonly instancePath: string;
   readonly params: Readonly<Record<string, unknown>>;
@@ -27,7 +27,7 @@ interface Fault {
 /**
  * Validates a request and returns the arguments for the route's handler. Throws INVALID_ARGUMENT.
  */
-export function checkedRequest(
+export function validateRequest(
   request: FastifyRequest,
   { path, params, query, body, isBodyOptional, bodyForm = "value" }: Route,
 ): Pick<RouteRequest<unknown, unknown, unknown>, "params" | "query" | "body" | "checkOf"> {
@@ -36,7 +36,7 @@ export function checkedRequest(
   const nothing = bodyForm === "value" ? {} : Buffer.alloc(0);
   const content = isBodyOptional === true ? (request.body ?? nothing) : request.body;
   checkOf(request, params)(request.params, "path");
-  const others = isInNamespace({ path }) ? [namespaceParameter] : [];
+  const others = isNamespacedRoute({ path }) ? [namespaceParameter] : [];
   checkOf(request, query, others)(typedQuery, "query");
   if (body !== undefined) {
     if (content === undefined) {
@@ -76,18 +76,18 @@ function checkOf<T>(
   request: FastifyRequest,
   { json, checked = json }: Schema<T>,
   others: readonly string[] = [],
-): Check<T> {
+): Validator<T> {
   const validate = request.compileValidationSchema(checked);
   return (value, place) => {
     if (validate(value)) return value as T;
     // The last error is the outermost one: ajv lists the errors of anyOf alternatives before it.
-    const fault: Fault | undefined = validate.errors?.at(-1);
+    const fault: AjvError | undefined = validate.errors?.at(-1);
     if (fault === undefined) throw invalid(place, value, "another value");
-    throw invalidBy(fault, place, others);
+    throw toInvalidArgument(fault, place, others);
   };
 }
 
-function invalidBy(fault: Fault, outer: string, others: readonly string[]): CronosError {
+function toInvalidArgument(fault: AjvError, outer: string, others: readonly string[]): CronosError {
   const path = fault.instancePath.split("/").slice(1).map(unescapePointer);
   const place = [outer, ...path];
   const { missingProperty, additionalProperty } = fault.params;
@@ -113,7 +113,7 @@ const limits: Readonly<Record<string, (limit: number) => string>> = {
   minProperties: (limit) => `at least ${countWithNoun(limit, "field")}`,
 };
 
-function expectation(fault: Fault): string {
+function expectation(fault: AjvError): string {
   const schema = schemaOf(fault);
   const { limit } = fault.params;
   const told = limits[fault.keyword];
@@ -135,7 +135,7 @@ function shapeOf({ properties = {} }: JsonSchema): string {
  * Returns the subschema that the value violated. The cast is safe because all schemas come from
  * schema.ts.
  */
-function schemaOf({ parentSchema }: Fault): JsonSchema {
+function schemaOf({ parentSchema }: AjvError): JsonSchema {
   return (parentSchema ?? {}) as JsonSchema;
 }
 

@@ -9,9 +9,9 @@ const CHARACTERS_MIN = 4096;
  * The maximum number of concurrent compressions; further responses are sent uncompressed. The limit
  * is low because the same thread pool syncs the log.
  */
-const AT_ONCE_MAX = 2;
+const CONCURRENT_MAX = 2;
 
-export function compressAnswers(server: FastifyInstance): void {
+export function compressResponses(server: FastifyInstance): void {
   let running = 0;
   // oxlint-disable-next-line max-params -- the framework's hook
   server.addHook("onSend", (request, reply, payload, done) => {
@@ -20,7 +20,7 @@ export function compressAnswers(server: FastifyInstance): void {
     if (!String(reply.getHeader("content-type")).startsWith("application/json")) return done();
     const vary = reply.getHeader("vary");
     reply.header("vary", vary === undefined ? "Accept-Encoding" : `${vary}, Accept-Encoding`);
-    if (running === AT_ONCE_MAX || !acceptsEncoding(request.headers, "gzip")) return done();
+    if (running === CONCURRENT_MAX || !acceptsEncoding(request.headers, "gzip")) return done();
     running++;
     gzip(payload, { level: constants.Z_BEST_SPEED }, (error, packed) => {
       running--;

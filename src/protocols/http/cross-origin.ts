@@ -9,7 +9,7 @@
 import type { IncomingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
 import { CronosError } from "../../base/errors.ts";
-import { siteOf } from "./console/page-site.ts";
+import { requestSiteOf } from "./console/page-site.ts";
 
 /** Seconds for which a browser may cache a preflight response; no browser caches it for longer. */
 const preflightSeconds = 7_200;
@@ -37,7 +37,7 @@ function addHeaders(
   // A cached response for one origin must not be used for another.
   reply.header("vary", "Origin");
   const { origin } = headers;
-  if (origin === undefined || !isAllowed(origin, origins)) return;
+  if (origin === undefined || !isOriginAllowed(origin, origins)) return;
   const isNamed = origins.includes(origin);
   reply.header("access-control-allow-origin", isNamed ? origin : "*");
   reply.header("access-control-expose-headers", readableHeaders);
@@ -56,16 +56,20 @@ function answerPreflight(headers: IncomingHttpHeaders, reply: FastifyReply): voi
  * Throws PERMISSION_DENIED if the browser's headers show a cross-site request from an origin that
  * is not allowed. Other clients do not send these headers.
  */
-export function refuseOtherSites(headers: IncomingHttpHeaders, origins: readonly string[]): void {
-  if (siteOf(headers, origins) !== "other" || isAllowed(headers.origin ?? "null", origins)) return;
-  throw otherSiteError(headers);
+export function rejectCrossSite(headers: IncomingHttpHeaders, origins: readonly string[]): void {
+  if (
+    requestSiteOf(headers, origins) !== "other" ||
+    isOriginAllowed(headers.origin ?? "null", origins)
+  )
+    return;
+  throw crossSiteError(headers);
 }
 
 /**
  * Returns the error for a cross-site request. `entry` names a session action, such as logging in,
  * that no setting allows for other sites.
  */
-export function otherSiteError(headers: IncomingHttpHeaders, entry?: string): CronosError {
+export function crossSiteError(headers: IncomingHttpHeaders, entry?: string): CronosError {
   const { origin = "null" } = headers;
   const text =
     entry === undefined
@@ -75,6 +79,6 @@ export function otherSiteError(headers: IncomingHttpHeaders, entry?: string): Cr
   return new CronosError("PERMISSION_DENIED", `Pages of ${origin} may not ${text}`, { details });
 }
 
-export function isAllowed(origin: string, origins: readonly string[]): boolean {
+export function isOriginAllowed(origin: string, origins: readonly string[]): boolean {
   return origins.includes(origin) || origins.includes("*");
 }

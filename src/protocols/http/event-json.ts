@@ -41,14 +41,14 @@ const overlapPolicies = ["allow", "skip"] as const;
 const rfc3339 = string({ format: "date-time" });
 const timeExpected = "Unix ms or an RFC 3339 time such as 2030-01-31T12:00:00Z";
 
-export function time(description: string) {
+export function timeSchema(description: string) {
   return either(integer(), rfc3339, { description: `${timeExpected}: ${description}` });
 }
 
 /** The due time of a published or rescheduled event: `at` or `delayMs`, or neither. */
-export function dueFields(description: string) {
+export function dueTimeFields(description: string) {
   return {
-    at: optional(time(description)),
+    at: optional(timeSchema(description)),
     delayMs: optional(
       integer({ description: "Due this many ms from now, instead of at", minimum: 0 }),
     ),
@@ -95,7 +95,7 @@ export const eventId = string({
 export const EventBody = object(
   {
     id: eventId,
-    ...dueFields("when it is due; default now"),
+    ...dueTimeFields("when it is due; default now"),
     ...payloadFields,
     ...metaField,
     ...priorityField,
@@ -103,7 +103,7 @@ export const EventBody = object(
   { title: "Event" },
 );
 
-export const storedFields = {
+export const storedEventFields = {
   topic: string(),
   id: string(),
   at: integer({ description: "When it is due, Unix ms" }),
@@ -115,11 +115,11 @@ export const storedFields = {
   offset: integer({ description: "Position in the partition, from 0" }),
 };
 
-export const StoredEventBody = object(storedFields, { title: "StoredEvent" });
+export const StoredEventBody = object(storedEventFields, { title: "StoredEvent" });
 
 export const DeliveryBody = object(
   {
-    ...storedFields,
+    ...storedEventFields,
     deliveryId: string({ description: "Id with which to acknowledge the delivery" }),
     attempt: integer({ description: "1 for the first attempt" }),
     ackTimeoutMs: integer({ description: "Delivered again unless acknowledged in this time" }),
@@ -128,7 +128,7 @@ export const DeliveryBody = object(
 );
 
 export const deadLetterFields = {
-  ...storedFields,
+  ...storedEventFields,
   group: string(),
   attempts: integer(),
   lastError: string(),
@@ -142,7 +142,7 @@ export const deadLetterFields = {
 
 export const DeadLetterBody = object(deadLetterFields, { title: "DeadLetter" });
 
-export const cronLine = string({
+export const cronExpression = string({
   description: "Five fields, or six with seconds first; or an interval such as @every 90m",
   minLength: 1,
   maxLength: CRON_CHARACTERS_MAX,
@@ -150,13 +150,13 @@ export const cronLine = string({
 
 export const ScheduleBody = object(
   {
-    cron: cronLine,
+    cron: cronExpression,
     timeZone: optional(string({ description: "IANA time zone; default UTC", maxLength: 100 })),
     ...payloadFields,
     ...metaField,
     ...priorityField,
-    startAt: optional(time("no run before")),
-    endAt: optional(time("no run at or after")),
+    startAt: optional(timeSchema("no run before")),
+    endAt: optional(timeSchema("no run at or after")),
     jitterMs: optional(
       integer({ description: "Each run is delayed by a random 0 to jitterMs", minimum: 0 }),
     ),

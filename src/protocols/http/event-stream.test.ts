@@ -5,7 +5,7 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { CronosError } from "../../base/errors.ts";
 import type { StoredEvent } from "../../engine/events/events-api.ts";
-import { jsonForm, ndjsonForm, replayStream } from "./event-stream.ts";
+import { jsonFormat, ndjsonFormat, replayStream } from "./event-stream.ts";
 
 function event(offset: number, payload = "x"): StoredEvent {
   return {
@@ -30,7 +30,7 @@ const corrupt = new CronosError("CORRUPTION", "Checksum of x at 5 is wrong");
 test("replayStream() writes a line per event as NDJSON, whole JSON as JSON", async () => {
   for (const isPaced of [false, true]) {
     for (const count of [0, 1, 2, 3_000]) {
-      const lines = await text(await replayStream(events(count), { ...ndjsonForm, isPaced }));
+      const lines = await text(await replayStream(events(count), { ...ndjsonFormat, isPaced }));
       assert.equal(lines, lines === "" ? "" : `${lines.trimEnd()}\n`);
       const ids = lines
         .split("\n")
@@ -40,7 +40,7 @@ test("replayStream() writes a line per event as NDJSON, whole JSON as JSON", asy
         ids,
         Array.from({ length: count }, (_, offset) => `e${offset}`),
       );
-      const whole = await text(await replayStream(events(count), { ...jsonForm, isPaced }));
+      const whole = await text(await replayStream(events(count), { ...jsonFormat, isPaced }));
       const json = JSON.parse(whole);
       assert.equal(json.events.length, count);
     }
@@ -48,12 +48,15 @@ test("replayStream() writes a line per event as NDJSON, whole JSON as JSON", asy
 });
 
 test("replayStream() rejects when the engine refuses, before anything is sent", async () => {
-  await assert.rejects(replayStream(events(0, corrupt), { ...jsonForm, isPaced: false }), corrupt);
+  await assert.rejects(
+    replayStream(events(0, corrupt), { ...jsonFormat, isPaced: false }),
+    corrupt,
+  );
 });
 
 test("replayStream() reports a failure in mid-stream as the last NDJSON line", async () => {
   for (const isPaced of [false, true]) {
-    const lines = await text(await replayStream(events(2, corrupt), { ...ndjsonForm, isPaced }));
+    const lines = await text(await replayStream(events(2, corrupt), { ...ndjsonFormat, isPaced }));
     const parsed = lines
       .trimEnd()
       .split("\n")
@@ -64,7 +67,7 @@ test("replayStream() reports a failure in mid-stream as the last NDJSON line", a
 });
 
 test("replayStream() aborts a JSON response if the engine fails in mid-stream", async () => {
-  const stream = await replayStream(events(2, corrupt), { ...jsonForm, isPaced: false });
+  const stream = await replayStream(events(2, corrupt), { ...jsonFormat, isPaced: false });
   await assert.rejects(text(stream), corrupt);
 });
 
@@ -73,7 +76,7 @@ test("replayStream() reads from the engine only as fast as the client reads", as
   async function* endless(): AsyncGenerator<StoredEvent> {
     for (;;) yield event(read++, "x".repeat(1_000));
   }
-  const stream = await replayStream(endless(), { ...ndjsonForm, isPaced: false });
+  const stream = await replayStream(endless(), { ...ndjsonFormat, isPaced: false });
   stream.read(0);
   for (let turns = 0; turns < 50; turns++) await turn();
   assert.ok(read < 300, `${read} events of 1 KB were read ahead`);
@@ -96,7 +99,7 @@ test("replayStream() ends the engine's iterator when the client disconnects", as
       return this;
     },
   };
-  const stream = await replayStream(waiting, { ...ndjsonForm, isPaced: true });
+  const stream = await replayStream(waiting, { ...ndjsonFormat, isPaced: true });
   await turn();
   stream.destroy();
   await turn();

@@ -14,7 +14,7 @@ import { httpError } from "./http-errors.ts";
 const chunkCharsMax = 64 * 1024;
 
 /** The text that surrounds and separates the events of a replay. */
-export interface ReplayForm {
+export interface ReplayFormat {
   readonly head: string;
   readonly separator: string;
   readonly tail: string;
@@ -24,18 +24,18 @@ export interface ReplayForm {
   readonly isPaced: boolean;
 }
 
-export const ndjsonForm = {
+export const ndjsonFormat = {
   head: "",
   separator: "\n",
   tail: "\n",
   failure: (thrown: unknown) => `${JSON.stringify(httpError(thrown).body)}\n`,
-} as const satisfies Omit<ReplayForm, "isPaced">;
+} as const satisfies Omit<ReplayFormat, "isPaced">;
 
-export const jsonForm = {
+export const jsonFormat = {
   head: '{"events":[',
   separator: ",",
   tail: "]}",
-} as const satisfies Omit<ReplayForm, "isPaced">;
+} as const satisfies Omit<ReplayFormat, "isPaced">;
 
 /**
  * Returns the replay as a text stream. Rejects if the engine throws before the first event, so that
@@ -43,7 +43,7 @@ export const jsonForm = {
  */
 export async function replayStream(
   events: AsyncIterable<StoredEvent>,
-  form: ReplayForm,
+  form: ReplayFormat,
 ): Promise<Readable> {
   const iterator = events[Symbol.asyncIterator]();
   const first = await iterator.next();
@@ -57,7 +57,7 @@ export async function replayStream(
 async function* replayChunks(
   iterator: AsyncIterator<StoredEvent>,
   first: IteratorResult<StoredEvent, unknown>,
-  form: ReplayForm,
+  form: ReplayFormat,
 ): AsyncGenerator<string> {
   let chunk = form.head;
   let separator = "";

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { followingServer } from "../../../test/support/following-server.ts";
 import { cookieName } from "./console/session-cookie.ts";
-import { withoutStale } from "./forward-requests.ts";
+import { withoutStaleParameter } from "./forward-requests.ts";
 
-test("forwardRequests() proxies requests, including bodies, errors and streams", async (t) => {
+test("forwardRequestsToLeader() proxies requests, including bodies, errors and streams", async (t) => {
   const { http, led, loseLeader, state } = await followingServer(t);
   const post = (path: string, body: string, headers = {}): Promise<Response> => {
     return fetch(`${http}${path}`, { method: "POST", body, headers });
@@ -39,7 +39,7 @@ test("forwardRequests() proxies requests, including bodies, errors and streams",
   assert.equal((await post("/write?db=x", "m v=1")).status, 503);
 });
 
-test("forwardRequests() serves node-specific requests and stale reads locally", async (t) => {
+test("forwardRequestsToLeader() serves node-specific requests and stale reads locally", async (t) => {
   const { http, old, state, loseLeader } = await followingServer(t);
   await old.series("db").query("CREATE DATABASE old");
   await loseLeader();
@@ -57,7 +57,7 @@ test("forwardRequests() serves node-specific requests and stale reads locally", 
   assert.equal((await fetch(`${result}&waitMs=1`)).status, 503);
 });
 
-test("forwardRequests() serves a session locally once this node has caught up", async (t) => {
+test("forwardRequestsToLeader() serves a session locally once this node has caught up", async (t) => {
   const { http, old, state } = await followingServer(t);
   const { token, expiresAt } = await old.users.logins.begin("default", undefined);
   const headers = { cookie: `${cookieName(new URL(http).host)}=${token}` };
@@ -70,7 +70,7 @@ test("forwardRequests() serves a session locally once this node has caught up", 
   assert.equal(await ask(), undefined);
 });
 
-test("forwardRequests() asks the leader about a session while this node is behind", async (t) => {
+test("forwardRequestsToLeader() asks the leader about a session while this node is behind", async (t) => {
   const { http, led, state } = await followingServer(t);
   const { token, expiresAt } = await led.users.logins.begin("default", undefined);
   const headers = { cookie: `${cookieName(new URL(http).host)}=${token}` };
@@ -94,7 +94,7 @@ test("a follower catches up before it treats a session as unknown", async (t) =>
   assert.deepEqual(found, [false, true]);
 });
 
-test("withoutStale() removes only the stale parameter", () => {
+test("withoutStaleParameter() removes only the stale parameter", () => {
   const urls = {
     "/query?stale=true": "/query",
     "/query?q=a&stale=true&db=x": "/query?q=a&db=x",
@@ -102,5 +102,5 @@ test("withoutStale() removes only the stale parameter", () => {
     "/query?q=stale%3Dtrue": "/query?q=stale%3Dtrue",
     "/stale=true": "/stale=true",
   };
-  for (const [url, rest] of Object.entries(urls)) assert.equal(withoutStale(url), rest);
+  for (const [url, rest] of Object.entries(urls)) assert.equal(withoutStaleParameter(url), rest);
 });

@@ -8,15 +8,15 @@
 import type { IncomingMessage, Server } from "node:http";
 import type { LeaderRoute } from "../leader-route.ts";
 import type { WebSettings } from "./console/web-settings.ts";
-import { passRequests } from "./pass-requests.ts";
+import { proxyRequests } from "./pass-requests.ts";
 
-const answeredHere = /^\/(?:health(?:\/live|\/ready)?|metrics|ping|openapi\.json)$/;
-const aboutThisNode = /^\/api\/v1\/(?:cluster(?:\/\w+)?|server|reload)$/;
-const ofConsole = /^\/(?:console(?:\/[^?]*)?)?(?:\?|$)/;
+const localPaths = /^\/(?:health(?:\/live|\/ready)?|metrics|ping|openapi\.json)$/;
+const nodePaths = /^\/api\/v1\/(?:cluster(?:\/\w+)?|server|reload)$/;
+const consolePaths = /^\/(?:console(?:\/[^?]*)?)?(?:\?|$)/;
 const resultPath = /^\/api\/v1\/topics\/[^/]+\/events\/[^/]+\/result$/;
 const staleParameter = /(^|&)stale=(?:true|1)(?=&|$)/;
 /** Removes the `stale` parameter, which only affects routing on a follower, from a URL. */
-export function withoutStale(url: string): string {
+export function withoutStaleParameter(url: string): string {
   const mark = url.indexOf("?");
   if (mark < 0 || !url.includes("stale=", mark)) return url;
   const query = url
@@ -29,9 +29,13 @@ export function withoutStale(url: string): string {
 /**
  * Intercepts the server's requests, and proxies each to the leader unless it can be served locally.
  */
-export function forwardRequests(server: Server, leader: LeaderRoute, web?: WebSettings): void {
+export function forwardRequestsToLeader(
+  server: Server,
+  leader: LeaderRoute,
+  web?: WebSettings,
+): void {
   const to = { route: leader, name: "The leader", web };
-  passRequests(server, to, (request, url, { answer, pass }) => {
+  proxyRequests(server, to, (request, url, { answer, pass }) => {
     const isSession = request.method === "GET" && /^\/session(?:\?|$)/.test(url) && leader.hasRows;
     if (isSession && request.headers.cookie !== undefined) {
       // The user may have just logged in or out on the leader, so catch up first.
@@ -41,25 +45,25 @@ export function forwardRequests(server: Server, leader: LeaderRoute, web?: WebSe
         answer();
       });
     }
-    const isPage = isSession || ofConsole.test(url);
-    if (isPage || isAnsweredHere(url, leader)) {
+    const isPage = isSession || consolePaths.test(url);
+    if (isPage || isServedLocally(url, leader)) {
       leader.refresh(isPage ? "keys" : "all");
       return answer();
     }
-    if (!mayBeOld(url, request)) return pass();
+    if (!isStaleRead(url, request)) return pass();
     return void leader.showAll().then((isShown) => (isShown ? answer() : pass()));
   });
 }
 
-function isAnsweredHere(url: string, leader: LeaderRoute): boolean {
+function isServedLocally(url: string, leader: LeaderRoute): boolean {
   const [path = ""] = url.split("?", 1);
-  if (answeredHere.test(path) || aboutThisNode.test(path)) return true;
+  if (localPaths.test(path) || nodePaths.test(path)) return true;
   // A backup reads to the end of the cluster's log, so it is never stale. Serving it here saves the
   // leader the work.
   return leader.hasRows && path === "/api/v1/backup";
 }
 
-function mayBeOld(url: string, { method, headers }: IncomingMessage): boolean {
+function isStaleRead(url: string, { method, headers }: IncomingMessage): boolean {
   const [path = "", query = ""] = url.split("?", 2);
   // A subscription consumes events, so it is not a read.
   if (!staleParameter.test(query) || headers.accept?.includes("text/event-stream")) return false;

@@ -6,15 +6,15 @@
 import type { IncomingMessage, Server } from "node:http";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import type { MetaRoute } from "../leader-route.ts";
-import { passRequests } from "./pass-requests.ts";
-import type { OtherServer } from "./pass-requests.ts";
+import { proxyRequests } from "./pass-requests.ts";
+import type { UpstreamServer } from "./pass-requests.ts";
 
-const ofEvents = /^\/api\/v1\/(?:topics\/[^/?]+\/events(?:\/batch)?|deliveries\/[^?]+)(?:\?|$)/;
-const ofSubscribers = /^\/api\/v1\/topics\/[^/?]+\/subscribe(?:\?|$)/;
-const ofPoints = /^\/(?:api\/v2\/)?write(?:\?|$)/;
+const eventPaths = /^\/api\/v1\/(?:topics\/[^/?]+\/events(?:\/batch)?|deliveries\/[^?]+)(?:\?|$)/;
+const subscribePaths = /^\/api\/v1\/topics\/[^/?]+\/subscribe(?:\?|$)/;
+const pointPaths = /^\/(?:api\/v2\/)?write(?:\?|$)/;
 const noParameters = new Map<string, string>();
 
-export interface FrontRoute extends MetaRoute {
+export interface GatewayRoute extends MetaRoute {
   /**
    * Returns whether points can be written locally. They cannot if the meta shard must see every
    * line, or has information that this process lacks.
@@ -26,18 +26,22 @@ export interface FrontRoute extends MetaRoute {
   isAwake(): Promise<boolean>;
 }
 
-export function frontRequests(server: Server, route: FrontRoute, web: OtherServer["web"]): void {
+export function routeGatewayRequests(
+  server: Server,
+  route: GatewayRoute,
+  web: UpstreamServer["web"],
+): void {
   const to = { route, name: "The process of shard 0", web };
-  passRequests(server, to, (request, url, { answer, pass }) => {
+  proxyRequests(server, to, (request, url, { answer, pass }) => {
     const [path] = url.split("?", 1);
     if (path === "/health" || path === "/health/live" || path === "/ping") return answer();
     // If the meta shard is unresponsive, the local handler reports "not ready".
     if (path === "/health/ready")
       return void route.isAwake().then((is) => (is ? pass() : answer()));
-    const isWrite = ofEvents.test(url) || (ofPoints.test(url) && route.takesPoints());
+    const isWrite = eventPaths.test(url) || (pointPaths.test(url) && route.takesPoints());
     const { method } = request;
-    const isFrequent = method === "GET" ? ofSubscribers.test(url) : method === "POST" && isWrite;
-    return isFrequent && isOfProgram(request) ? answer() : pass();
+    const isFrequent = method === "GET" ? subscribePaths.test(url) : method === "POST" && isWrite;
+    return isFrequent && canAuthenticateLocally(request) ? answer() : pass();
   });
 }
 
@@ -45,7 +49,7 @@ export function frontRequests(server: Server, route: FrontRoute, web: OtherServe
  * Returns whether this process can authenticate the request. Only the meta shard knows browser
  * sessions and API keys.
  */
-function isOfProgram({ headers }: IncomingMessage): boolean {
+function canAuthenticateLocally({ headers }: IncomingMessage): boolean {
   const { cookie, origin, authorization } = headers;
   if (cookie !== undefined || origin !== undefined) return false;
   const { kind } = seriesCredentials(noParameters, authorization);

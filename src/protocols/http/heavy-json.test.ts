@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { jsonPayload } from "./json-payload.ts";
-import { lightenJson } from "./heavy-json.ts";
+import { stringifyPayloads } from "./heavy-json.ts";
 import { readJson } from "./read-body.ts";
 
 const fields = Array.from({ length: 60_000 }, (_, k) => `"field ${k}":[${k},1.50,"ü"]`).join();
@@ -27,9 +27,9 @@ test("an invalid payload with many values is still rejected", async () => {
   await assert.rejects(read(`{"payload":[${payload},x]}`), /Body must be JSON: .* unexpected "x"/);
 });
 
-test("lightenJson() rejects a body that has too many values outside its payloads", async () => {
+test("stringifyPayloads() rejects a body that has too many values outside its payloads", async () => {
   const tooLarge = { code: "TOO_LARGE", message: /too many values: send payloads as text/ };
-  await assert.rejects(lightenJson(`{"meta":${payload}}`), tooLarge);
-  await assert.rejects(lightenJson(" ".repeat(9_000_000)), tooLarge);
-  assert.equal(await lightenJson("{"), undefined);
+  await assert.rejects(stringifyPayloads(`{"meta":${payload}}`), tooLarge);
+  await assert.rejects(stringifyPayloads(" ".repeat(9_000_000)), tooLarge);
+  assert.equal(await stringifyPayloads("{"), undefined);
 });

@@ -63,14 +63,14 @@ let last: Promise<unknown> = Promise.resolve();
  * at a time, because each needs a lot of memory. Rejects with TOO_LARGE; resolves with undefined
  * for invalid JSON.
  */
-export function lightenJson(text: string): Promise<string | undefined> {
+export function stringifyPayloads(text: string): Promise<string | undefined> {
   if (text.length > HEAVY_BYTES_MAX) return Promise.reject(tooHeavy());
-  const answer = last.then(() => readElsewhere(text));
+  const answer = last.then(() => parseInWorker(text));
   last = answer.catch(() => undefined);
   return answer;
 }
 
-function readElsewhere(text: string): Promise<string | undefined> {
+function parseInWorker(text: string): Promise<string | undefined> {
   const worker = new Worker(program, {
     eval: true,
     workerData: { text, restMax: REST_CHARS_MAX },

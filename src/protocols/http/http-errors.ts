@@ -89,9 +89,9 @@ export function httpError(thrown: unknown, accepted: AcceptedBody = {}): HttpErr
   const error = toCronosError(thrown);
   if (error.kind === "internal" || error.kind === "data") {
     const message = error.kind === "data" ? error.message : "The server failed; see its log";
-    return { ...answer(error.code, message), fault: error };
+    return { ...errorResponse(error.code, message), fault: error };
   }
-  return answer(error.code, error.message, error.details);
+  return errorResponse(error.code, error.message, error.details);
 }
 
 const LINES_ADVICE =
@@ -103,16 +103,16 @@ function requestError(error: FastifyError, { bytesMax, hasLines }: AcceptedBody)
   const status = error.statusCode ?? 500;
   if (status >= 500) {
     const fault = new CronosError("INTERNAL", error.message, { cause: error });
-    return { ...answer("INTERNAL", "The server failed; see its log"), fault };
+    return { ...errorResponse("INTERNAL", "The server failed; see its log"), fault };
   }
   if (status === 413) {
     const most = bytesMax === undefined ? "than the path allows" : `than ${bytesMax} bytes`;
     const advice = hasLines === true ? `: ${LINES_ADVICE}` : "";
-    return answer("TOO_LARGE", `Request body is larger ${most}${advice}`);
+    return errorResponse("TOO_LARGE", `Request body is larger ${most}${advice}`);
   }
   const { code } = error;
   const text = code === unreadableType ? "Content-Type cannot be read" : firstLine(error.message);
-  return { ...answer("INVALID_ARGUMENT", text), status };
+  return { ...errorResponse("INVALID_ARGUMENT", text), status };
 }
 
 /** Creates a client error with an HTTP status that no error code maps to. */
@@ -120,7 +120,7 @@ export function statusError(statusCode: number, message: string): Error {
   return Object.assign(new Error(message), { statusCode });
 }
 
-function answer(
+function errorResponse(
   code: ErrorCode,
   message: string,
   details: Readonly<Record<string, unknown>> = {},
@@ -153,7 +153,7 @@ function firstLine(text: string): string {
 }
 
 /** Returns a request's method and URL for the log, with passwords masked. */
-export function shownRequest({ method, url }: { readonly method: string; readonly url: string }): {
+export function requestForLog({ method, url }: { readonly method: string; readonly url: string }): {
   readonly method: string;
   readonly url: string;
 } {

@@ -15,35 +15,40 @@ import type { LeaderRoute } from "../leader-route.ts";
 import type { ClientSocket, OpenPort } from "../open-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
 import { admitRequest, chargeBytes } from "./admit-request.ts";
-import { limitBodies } from "./body-room.ts";
-import { checkedRequest } from "./check-request.ts";
-import { compressAnswers } from "./compress-answers.ts";
-import { browserOf, checkVisit, serveBrowsers } from "./console/browsers.ts";
+import { limitTotalBodyBytes } from "./body-room.ts";
+import { validateRequest } from "./check-request.ts";
+import { compressResponses } from "./compress-answers.ts";
+import { browserInfoOf, checkBrowserWrite, serveBrowsers } from "./console/browsers.ts";
 import { isFromConsole } from "./console/page-site.ts";
-import { visitOf } from "./console/visits.ts";
+import { browserContextOf } from "./console/visits.ts";
 import { withoutPrefix } from "./console/web-settings.ts";
 import type { WebSettings } from "./console/web-settings.ts";
-import { allowOrigins, refuseOtherSites } from "./cross-origin.ts";
-import { forwardRequests, withoutStale } from "./forward-requests.ts";
-import { frontRequests } from "./front-requests.ts";
-import type { FrontRoute } from "./front-requests.ts";
-import { httpError, secondsToRetry, shownRequest } from "./http-errors.ts";
+import { allowOrigins, rejectCrossSite } from "./cross-origin.ts";
+import { forwardRequestsToLeader, withoutStaleParameter } from "./forward-requests.ts";
+import { routeGatewayRequests } from "./front-requests.ts";
+import type { GatewayRoute } from "./front-requests.ts";
+import { httpError, secondsToRetry, requestForLog } from "./http-errors.ts";
 import type { InfluxOptions } from "./influx/serve-influx.ts";
 import { serveInflux } from "./influx/serve-influx.ts";
-import { notingHandler } from "./note-changes.ts";
+import { auditedHandler } from "./note-changes.ts";
 import { OpenConnections } from "./open-connections.ts";
-import { beforeRunning, listRequests } from "./open-request.ts";
+import { waitIfPaused, registerRequestsAsClients } from "./open-request.ts";
 import { OpenStreams } from "./open-streams.ts";
-import { hasLargeBody, readBodies, toldBytes, untoldBytes } from "./read-body.ts";
+import {
+  hasLargeBody,
+  installBodyParsers,
+  declaredBodyBytes,
+  undeclaredBodyBytes,
+} from "./read-body.ts";
 import type { BodyConfig } from "./read-body.ts";
-import type { AnswerError } from "./refused-requests.ts";
-import { refuseUnknown, refuseUnreadable, unreadableUrl } from "./refused-requests.ts";
+import type { ErrorResponder } from "./refused-requests.ts";
+import { notFoundHandler, rejectMalformedRequest, malformedUrlError } from "./refused-requests.ts";
 import { traceRequests } from "./request-spans.ts";
-import { commandPath, isChanging, isEventStream, isOfSeries, sessionPath } from "./route.ts";
+import { commandPath, isWriteRoute, isEventStream, isSeriesRoute, sessionPath } from "./route.ts";
 import type { HttpBackend, Route } from "./route.ts";
-import { addressesOf, connectionHandler, TlsConnections } from "./tls-connections.ts";
-import { answerBeforeBody } from "./unread-body.ts";
-import { waitSignal } from "./wait-signal.ts";
+import { listenAddressesOf, connectionHandler, TlsConnections } from "./tls-connections.ts";
+import { drainUnreadBodies } from "./unread-body.ts";
+import { longPollSignal } from "./wait-signal.ts";
 import {
   checkDocumentAccess,
   clientAddressOf,
@@ -99,7 +104,7 @@ export interface HttpOptions {
   /** The route to the leader, set on a follower. Requires `openPort`. */
   readonly leader?: LeaderRoute | undefined;
   /** The route to the meta shard, set in the processes of other shards. Requires `openPort`. */
-  readonly front?: FrontRoute | undefined;
+  readonly front?: GatewayRoute | undefined;
   /**
    * The client registry that all listeners of the server share. If omitted, the listener creates
    * one.
@@ -134,7 +139,7 @@ export async function listenHttp(options: HttpOptions): Promise<HttpListener> {
   const server = createServer(options);
   const { tls, backend } = options;
   const secured = tls && new TlsConnections(server.server, { tls, clock: backend.clock });
-  const addresses = secured === undefined ? [] : await addressesOf(options.host);
+  const addresses = secured === undefined ? [] : await listenAddressesOf(options.host);
   await server.listen({ host: addresses[0] ?? options.host, port: options.port });
   const address = server.server.address();
   const port = typeof address === "object" && address !== null ? address.port : options.port;
@@ -152,8 +157,8 @@ export async function listenHttp(options: HttpOptions): Promise<HttpListener> {
 async function listenOn(openPort: OpenPort, options: HttpOptions): Promise<HttpListener> {
   const server = createServer(options);
   const { tls, backend, leader, front } = options;
-  if (front !== undefined) frontRequests(server.server, front, options.web);
-  if (leader !== undefined) forwardRequests(server.server, leader, options.web);
+  if (front !== undefined) routeGatewayRequests(server.server, front, options.web);
+  if (leader !== undefined) forwardRequestsToLeader(server.server, leader, options.web);
   const serve = connectionHandler(server.server);
   const secured = tls && new TlsConnections(server.server, { tls, clock: backend.clock });
   const sockets = new Map<ClientSocket, Promise<unknown>>();
@@ -203,21 +208,26 @@ export function createServer(options: HttpOptions): FastifyInstance {
     requestTimeout: requestMsMax,
     exposeHeadRoutes: false,
     frameworkErrors: (error, request, reply) => {
-      return answer(unreadableUrl(error, request.url), request, reply);
+      return answer(malformedUrlError(error, request.url), request, reply);
     },
-    rewriteUrl: ({ url = "/" }) => withoutStale(withoutPrefix(url, options.web?.prefix ?? "")),
-    clientErrorHandler: refuseUnreadable,
+    rewriteUrl: ({ url = "/" }) =>
+      withoutStaleParameter(withoutPrefix(url, options.web?.prefix ?? "")),
+    clientErrorHandler: rejectMalformedRequest,
     routerOptions: { maxParamLength: paramCharsMax },
     ajv: { customOptions },
   });
   const endless = new OpenStreams();
   const { users, clock } = options.backend;
   traceRequests(server);
-  listRequests(server, { users, clock, clients: options.clients ?? new Clients(clock, users) });
-  limitBodies(server);
-  readBodies(server, clock);
-  compressAnswers(server);
-  answerBeforeBody(server, { clock: options.backend.clock, endless });
+  registerRequestsAsClients(server, {
+    users,
+    clock,
+    clients: options.clients ?? new Clients(clock, users),
+  });
+  limitTotalBodyBytes(server);
+  installBodyParsers(server, clock);
+  compressResponses(server);
+  drainUnreadBodies(server, { clock: options.backend.clock, endless });
   if (options.corsOrigins !== undefined) allowOrigins(server, options.corsOrigins);
   serveBrowsers(server, options);
   for (const each of options.routes) server.route(fastifyRoute(each, options, endless));
@@ -226,7 +236,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
   endOnClose(server, endless);
   server.addHook("preClose", async () => options.backend.documents?.close());
   server.setErrorHandler(answer);
-  server.setNotFoundHandler(refuseUnknown(options.routes, answer));
+  server.setNotFoundHandler(notFoundHandler(options.routes, answer));
   observeResponses(server, options);
   return server;
 }
@@ -234,7 +244,7 @@ export function createServer(options: HttpOptions): FastifyInstance {
 function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void>): RouteOptions {
   const { backend, corsOrigins } = options;
   const isReading = isOnlyReading(each);
-  const handle = notingHandler(each);
+  const handle = auditedHandler(each);
   // CLIENT PAUSE does not apply to health checks and sessions. The command route handles pauses
   // itself, as RESP does.
   const isPausable = each.path.startsWith("/api/") && each.path !== commandPath;
@@ -247,7 +257,7 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       const { users, seriesAccess, limits } = backend;
       const { authorization } = request.headers;
       const client = clientAddressOf(request);
-      if (isOfSeries(each)) {
+      if (isSeriesRoute(each)) {
         await seriesAccess?.verify(seriesCredentials(new Map(), authorization), client);
       } else if (users !== undefined && each.path.startsWith("/api/")) {
         await verifyHeader(users, authorization, client);
@@ -256,31 +266,31 @@ function fastifyRoute(each: Route, options: HttpOptions, endless: Set<() => void
       if (limits?.isOn !== true || each.isUnlimited === true) return;
       const place = limitScopeOf(each, request, backend);
       if (place === undefined) return;
-      admitRequest(reply, { limits, place, bodyBytes: toldBytes(request) });
+      admitRequest(reply, { limits, place, bodyBytes: declaredBodyBytes(request) });
     },
     handler: async (request, reply) => {
-      const isOwn = visitOf(request)?.site === "own";
-      if (!isReading && !isOwn) refuseOtherSites(request.headers, corsOrigins?.() ?? []);
-      checkVisit(each, request);
+      const isOwn = browserContextOf(request)?.site === "own";
+      if (!isReading && !isOwn) rejectCrossSite(request.headers, corsOrigins?.() ?? []);
+      checkBrowserWrite(each, request);
       const { "last-event-id": lastEventId } = request.headers;
       const sender = {
         address: clientAddressOf(request),
         accept: acceptOf(request),
         lastEventId: String(lastEventId ?? ""),
-        waitSignal: () => waitSignal(reply, endless),
+        waitSignal: () => longPollSignal(reply, endless),
       };
       const scoped =
         each.path === sessionPath
-          ? { ...backend, browser: browserOf(request, options) }
+          ? { ...backend, browser: browserInfoOf(request, options) }
           : scopedBackend(each, request, backend);
       if (scoped.limits?.isOn === true && each.isUnlimited !== true) {
-        chargeBytes(scoped, untoldBytes(request));
+        chargeBytes(scoped, undeclaredBodyBytes(request));
       }
-      const asked = { ...checkedRequest(request, each), ...sender };
+      const asked = { ...validateRequest(request, each), ...sender };
       const args = each.argumentsOf?.(asked) ?? [];
       checkDocumentAccess(each, { asked, args }, scoped);
-      const writes = each.operation?.writes(args) ?? isChanging(each);
-      const held = isPausable && beforeRunning(request, writes);
+      const writes = each.operation?.writes(args) ?? isWriteRoute(each);
+      const held = isPausable && waitIfPaused(request, writes);
       if (held) await held;
       return sendResponse(await handle(asked, scoped, request), reply, endless);
     },
@@ -306,12 +316,12 @@ function fastifyPath(path: string): string {
   return path.replaceAll(/\{(\w+)\}/g, ":$1");
 }
 
-function errorResponder({ onFault }: HttpOptions): AnswerError {
+function errorResponder({ onFault }: HttpOptions): ErrorResponder {
   return (thrown, request, reply) => {
     const { bodyLimit: bytesMax, config } = request.routeOptions;
     const hasLines = (config as BodyConfig | undefined)?.bodyForm === "text or lines";
     const { status, body, fault } = httpError(thrown, { bytesMax, hasLines });
-    if (fault !== undefined) onFault(fault, shownRequest(request));
+    if (fault !== undefined) onFault(fault, requestForLog(request));
     if (isCronosError(thrown, "UNAUTHENTICATED") && !isFromConsole(request.headers)) {
       reply.header("www-authenticate", 'Basic realm="cronosdb", charset="UTF-8"');
     }

@@ -17,7 +17,7 @@ export function jsonPayload(value: unknown, field: string): string {
 }
 
 /** Text is stored as it is, any other value as JSON. */
-export function storedText(value: unknown, field: string): string {
+export function toPayloadText(value: unknown, field: string): string {
   return typeof value === "string" ? value : jsonPayload(value, field);
 }
 

@@ -15,9 +15,9 @@
 import { CronosError } from "../../base/errors.ts";
 
 /** The name of the top-level array that may be split into pieces. */
-export const CUT_LIST = "events";
+export const SPLIT_ARRAY_FIELD = "events";
 /** Deeper values could overflow the stack of code that traverses them. */
-export const LEVELS_MAX = 512;
+export const JSON_DEPTH_MAX = 512;
 /**
  * The weight above which text is too heavy to parse on the main thread. This weight takes 40 to 100
  * ms.
@@ -32,7 +32,7 @@ const PIECE_BYTES = 256 * 1024;
 const LIST_WEIGHT = 3;
 const NEW_NAME_WEIGHT = 8;
 /** The number of bits in the hash set of field names. A few collisions do no harm. */
-const NAMES = 1 << 17;
+const NAME_HASH_BITS = 1 << 17;
 const NAME_BYTES = 24;
 /** Field names are not tracked in text smaller than this, which is always cheap to parse. */
 const LIGHT_BYTES = 64 * 1024;
@@ -52,7 +52,7 @@ const OPEN_OBJECT = 0x7b;
 const CLOSE_OBJECT = 0x7d;
 
 /** The byte range of consecutive array items. `end` is exclusive. */
-export interface Piece {
+export interface JsonPiece {
   readonly start: number;
   readonly end: number;
   /** Whether this is the last piece of the array. */
@@ -60,9 +60,9 @@ export interface Piece {
   readonly isHeavy: boolean;
 }
 
-export class JsonScan {
+export class JsonCostScanner {
   /** The pieces of the events array, in order. Empty if the text should be parsed in one call. */
-  readonly pieces: Piece[] = [];
+  readonly pieces: JsonPiece[] = [];
   /** Whether the text outside the pieces is too heavy to parse on the main thread. */
   isHeavy = false;
   readonly #bytes: Buffer;
@@ -90,7 +90,7 @@ export class JsonScan {
 
   constructor(bytes: Buffer) {
     this.#bytes = bytes;
-    this.#names = bytes.length < LIGHT_BYTES ? undefined : new Uint8Array(NAMES / 8);
+    this.#names = bytes.length < LIGHT_BYTES ? undefined : new Uint8Array(NAME_HASH_BITS / 8);
   }
 
   /**
@@ -143,8 +143,8 @@ export class JsonScan {
 
   #open(byte: number, at: number): void {
     this.#levels++;
-    if (this.#levels > LEVELS_MAX) {
-      const text = `Body must be JSON of at most ${LEVELS_MAX} levels: it is nested more deeply`;
+    if (this.#levels > JSON_DEPTH_MAX) {
+      const text = `Body must be JSON of at most ${JSON_DEPTH_MAX} levels: it is nested more deeply`;
       throw new CronosError("INVALID_ARGUMENT", text);
     }
     if (this.#levels === 1) this.#isInObject = byte === OPEN_OBJECT;
@@ -192,7 +192,7 @@ export class JsonScan {
 
   /** Whether the last string was the name of the events array. */
   get #isOfEvents(): boolean {
-    return this.#bytes.toString("latin1", this.#stringStart, this.#stringEnd) === CUT_LIST;
+    return this.#bytes.toString("latin1", this.#stringStart, this.#stringEnd) === SPLIT_ARRAY_FIELD;
   }
 
   /**
@@ -208,7 +208,7 @@ export class JsonScan {
     for (let at = Math.max(this.#stringStart, end - NAME_BYTES); at < end; at++) {
       hash = (Math.imul(hash, 31) + (bytes[at] as number)) | 0;
     }
-    const place = (Math.imul(hash, 0x9e3779b1) >>> 0) % NAMES;
+    const place = (Math.imul(hash, 0x9e3779b1) >>> 0) % NAME_HASH_BITS;
     const bit = 1 << (place & 7);
     const known = names[place >> 3] as number;
     names[place >> 3] = known | bit;

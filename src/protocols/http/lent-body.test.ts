@@ -7,12 +7,12 @@ import { buffer } from "node:stream/consumers";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { until } from "../../../test/support/until.ts";
-import { LentBody } from "./lent-body.ts";
+import { ReusedBufferBody } from "./lent-body.ts";
 
 const MB = 1024 * 1024;
 
 async function answerOf(t: TestContext, chunks: AsyncIterable<Uint8Array>, patienceMs?: number) {
-  const body = new LentBody(chunks);
+  const body = new ReusedBufferBody(chunks);
   const server = createServer((_, response) => void body.writeTo(response, patienceMs));
   const requested = once(server, "request") as Promise<[IncomingMessage]>;
   await once(server.listen(0, "127.0.0.1"), "listening");

@@ -9,9 +9,9 @@ import { Socket } from "node:net";
  * The timeout for a client that stops reading, needed because the source may hold files and disk
  * space.
  */
-const PATIENCE_MS = 300_000;
+const STALL_TIMEOUT_MS = 300_000;
 
-export class LentBody {
+export class ReusedBufferBody {
   readonly #chunks: AsyncIterable<Uint8Array>;
 
   constructor(chunks: AsyncIterable<Uint8Array>) {
@@ -22,7 +22,7 @@ export class LentBody {
    * Writes the chunks to the response. Unlike pipe(), it requests the next chunk only after the
    * kernel has accepted the previous one. An error on either side closes the connection.
    */
-  async writeTo(response: ServerResponse, timeoutMs = PATIENCE_MS): Promise<void> {
+  async writeTo(response: ServerResponse, timeoutMs = STALL_TIMEOUT_MS): Promise<void> {
     // A test with inject() has no connection.
     if (response.socket instanceof Socket) {
       response.setTimeout(timeoutMs, () => response.destroy());

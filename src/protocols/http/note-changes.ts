@@ -9,7 +9,7 @@ import { defaultUser } from "../../engine/auth/users.ts";
 import type { BulkTask } from "../../engine/monitor/bulk-task.ts";
 import { homeOf } from "../../jobs/workflows/run-record.ts";
 import { isFromConsole } from "./console/page-site.ts";
-import type { HttpBackend, Route, RouteAnswer, RouteRequest } from "./route.ts";
+import type { HttpBackend, Route, RouteResult, RouteRequest } from "./route.ts";
 
 type Names = Readonly<Record<string, string | undefined>>;
 
@@ -17,11 +17,14 @@ type Names = Readonly<Record<string, string | undefined>>;
  * Builds the audit entry of a successful request from its path parameters, body and response.
  * Returns false if there is nothing to record.
  */
-type Words = (params: Names, body: unknown, answer: object) => AuditEntry | false;
+type AuditEntryBuilder = (params: Names, body: unknown, answer: object) => AuditEntry | false;
 
 const ifDeleted = (answer: object): boolean => "deleted" in answer && answer.deleted === true;
 
-function taskEntry(verb: string, states: readonly BulkTask["state"][] | undefined): Words {
+function taskEntry(
+  verb: string,
+  states: readonly BulkTask["state"][] | undefined,
+): AuditEntryBuilder {
   return (_params, _body, answer) => {
     const {
       id,
@@ -45,7 +48,7 @@ function taskEntry(verb: string, states: readonly BulkTask["state"][] | undefine
 }
 
 /** `verb` is also the field of the response that says whether the run was changed. */
-function runEntry(verb: string): Words {
+function runEntry(verb: string): AuditEntryBuilder {
   return (params, body, answer) => {
     if (Reflect.get(answer, verb) !== true) return false;
     const { workflow = "", id = String((body as Names)["id"]) } = params;
@@ -58,7 +61,7 @@ function runEntry(verb: string): Words {
  * The audit entry builders by route name. Event operations define theirs in the operations table
  * instead.
  */
-const entries: Readonly<Record<string, Words>> = {
+const entries: Readonly<Record<string, AuditEntryBuilder>> = {
   startTask: taskEntry("started a", undefined),
   pauseTask: taskEntry("paused the", ["paused"]),
   resumeTask: taskEntry("resumed the", ["running"]),
@@ -98,10 +101,10 @@ type Handle = (
   asked: RouteRequest<unknown, unknown, unknown>,
   backend: HttpBackend,
   request: FastifyRequest,
-) => Promise<RouteAnswer>;
+) => Promise<RouteResult>;
 
 /** Wraps a route's handler so that it records an audit entry before it responds. */
-export function notingHandler(route: Route): Handle {
+export function auditedHandler(route: Route): Handle {
   const { operation } = route;
   const name = route.aliasOf ?? route.name;
   if (operation?.audit === undefined && !Object.hasOwn(entries, name)) {

@@ -7,7 +7,7 @@ import { Clients } from "../clients.ts";
 import { listenHttp } from "./http-server.ts";
 import { routes } from "./routes.ts";
 
-test("listRequests() lists a request as a client until it completes or is killed", async (t) => {
+test("registerRequestsAsClients() lists a request as a client until it completes or is killed", async (t) => {
   const events = new FakeEvents();
   const clock = new RealClock();
   const clients = new Clients(clock);

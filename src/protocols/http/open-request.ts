@@ -23,12 +23,15 @@ export interface OpenRequestsOptions {
 }
 
 /** The time that a request gets to finish after its user was deleted or lost access. */
-const ANSWER_MS = 1000;
+const GRACE_MS = 1000;
 
 const listed = new WeakMap<FastifyRequest, OpenRequest>();
 
 /** Registers each request of the server as a client, until it is answered or aborted. */
-export function listRequests(server: FastifyInstance, options: OpenRequestsOptions): void {
+export function registerRequestsAsClients(
+  server: FastifyInstance,
+  options: OpenRequestsOptions,
+): void {
   const { clients } = options;
   server.addHook("onRequest", (request, reply, done) => {
     const client = new OpenRequest(request, options);
@@ -43,7 +46,7 @@ export function listRequests(server: FastifyInstance, options: OpenRequestsOptio
 }
 
 /** Returns a promise to await if CLIENT PAUSE blocks the request, and undefined otherwise. */
-export function beforeRunning(request: FastifyRequest, writes: boolean): Promise<void> | undefined {
+export function waitIfPaused(request: FastifyRequest, writes: boolean): Promise<void> | undefined {
   return listed.get(request)?.admit(writes);
 }
 
@@ -121,7 +124,7 @@ class OpenRequest implements Client {
     if (this.#isAboutEvents && !/^\/api\/v1\/(?:reload|command)$/.test(this.#path)) this.end();
     // Allow time for the response, because this very request may have dropped the user or changed
     // the password.
-    else this.#ending ??= this.#options.clock.after(ANSWER_MS, () => this.end());
+    else this.#ending ??= this.#options.clock.after(GRACE_MS, () => this.end());
   }
 
   /** Called when the response is complete or the connection has closed. */

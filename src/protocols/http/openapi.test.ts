@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openApiDocument } from "./openapi.ts";
-import { json, ok, route, routeGroup } from "./route.ts";
+import { jsonResponse, ok, route, routeGroup } from "./route.ts";
 import { array, integer, object, optional, string } from "./schema.ts";
 
 const Pet = object({ name: string(), age: optional(integer({ minimum: 0 })) }, { title: "Pet" });
@@ -13,7 +13,7 @@ const putPet = route({
   params: object({ name: string({ description: "Its name" }) }),
   query: object({ force: optional(integer()) }),
   body: Pet,
-  responses: { 200: json("All of them", object({ pets: array(Pet) })) },
+  responses: { 200: jsonResponse("All of them", object({ pets: array(Pet) })) },
   async handle() {
     return ok({ pets: [] });
   },

@@ -5,8 +5,8 @@
 import { assert } from "../../base/assert.ts";
 import { withoutUndefined } from "../../base/without-undefined.ts";
 import { ErrorBody } from "./http-errors.ts";
-import { isEventStream, isInNamespace, namespaceParameter } from "./route.ts";
-import type { Route, RouteResponse } from "./route.ts";
+import { isEventStream, isNamespacedRoute, namespaceParameter } from "./route.ts";
+import type { Route, ResponseSpec } from "./route.ts";
 import type { JsonSchema, Schema } from "./schema.ts";
 
 /** Version of the interface, not of the program: it changes when a path or a body does. */
@@ -52,7 +52,7 @@ function operation(each: Route, components: Components): object {
   const parameters = [
     ...parametersOf(each.params, "path", components),
     ...parametersOf(each.query, "query", components),
-    ...(isInNamespace(each) ? [namespaceOfEvents] : []),
+    ...(isNamespacedRoute(each) ? [namespaceOfEvents] : []),
     ...(isEventStream(each) ? [lastEventId] : []),
   ];
   return {
@@ -113,7 +113,7 @@ function requestBody(each: Route, body: Schema<unknown>, components: Components)
   };
 }
 
-function response({ description, content }: RouteResponse, components: Components): object {
+function response({ description, content }: ResponseSpec, components: Components): object {
   const hoisted = Object.entries(content).map(([type, schema]) => {
     return [type, { schema: hoist(schema, components) }] as const;
   });

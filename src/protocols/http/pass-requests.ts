@@ -21,9 +21,9 @@ import type { WebSettings } from "./console/web-settings.ts";
 import { httpError, retryAfterSeconds } from "./http-errors.ts";
 
 /** Hop-by-hop headers, which are not forwarded. */
-const ofConnection = new Set(["connection", "keep-alive", "proxy-connection", "upgrade"]);
+const hopByHopHeaders = new Set(["connection", "keep-alive", "proxy-connection", "upgrade"]);
 
-export interface OtherServer {
+export interface UpstreamServer {
   readonly route: MetaRoute;
   /** The name of the upstream server in error messages. */
   readonly name: string;
@@ -34,14 +34,14 @@ export interface OtherServer {
  * Routes a request by calling either `answer` (serve it locally) or `pass` (proxy it). `url` has no
  * path prefix.
  */
-type Decide = (
+type RequestRouter = (
   request: IncomingMessage,
   url: string,
   ways: Record<"answer" | "pass", () => void>,
 ) => void;
 
 /** Intercepts the server's requests, and lets `decide` serve each locally or proxy it. */
-export function passRequests(server: Server, to: OtherServer, decide: Decide): void {
+export function proxyRequests(server: Server, to: UpstreamServer, decide: RequestRouter): void {
   const { route, name, web } = to;
   // The first listener is Fastify's handler; the others only count requests.
   const [answer, ...others] = server.listeners("request") as RequestListener[];
@@ -106,7 +106,7 @@ function forward(exchange: Exchange, isAgain = false): void {
     agent,
     method,
     path,
-    headers: [...passedOn(request.rawHeaders), ...added],
+    headers: [...endToEndHeaders(request.rawHeaders), ...added],
   });
   response.once("close", () => forwarded.destroy());
   forwarded.once("continue", () => response.writeContinue());
@@ -116,7 +116,7 @@ function forward(exchange: Exchange, isAgain = false): void {
     response.writeHead(
       answer.statusCode ?? 502,
       answer.statusMessage ?? "",
-      passedOn(answer.rawHeaders),
+      endToEndHeaders(answer.rawHeaders),
     );
     // Send the headers now, because a stream may stay silent for a long time.
     response.flushHeaders();
@@ -145,11 +145,11 @@ function onlyReads(method: string, url: string): boolean {
   return query === null || (!parameters.has("params") && !isWritingQuery(query));
 }
 
-function passedOn(rawHeaders: readonly string[]): string[] {
+function endToEndHeaders(rawHeaders: readonly string[]): string[] {
   const headers: string[] = [];
   for (let at = 0; at + 1 < rawHeaders.length; at += 2) {
     const [name = "", value = ""] = rawHeaders.slice(at, at + 2);
-    if (!ofConnection.has(name.toLowerCase())) headers.push(name, value);
+    if (!hopByHopHeaders.has(name.toLowerCase())) headers.push(name, value);
   }
   return headers;
 }

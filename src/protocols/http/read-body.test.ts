@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fastify from "fastify";
 import { isCronosError } from "../../base/errors.ts";
-import { parseJson, readBodies, readJson } from "./read-body.ts";
+import { parseJson, installBodyParsers, readJson } from "./read-body.ts";
 
 const clock = { soon: (run: () => void) => void setImmediate(run) };
 
@@ -66,9 +66,9 @@ test("readJson() says where a large body is wrong, as for a small one", async ()
   }
 });
 
-test("readBodies() refuses a body that is compressed", async () => {
+test("installBodyParsers() refuses a body that is compressed", async () => {
   const server = fastify();
-  readBodies(server, clock);
+  installBodyParsers(server, clock);
   server.post("/", async () => ({}));
   const headers = { "content-type": "application/json", "content-encoding": "gzip" };
   const answer = await server.inject({ method: "POST", url: "/", headers, body: "\x1f\x8b" });
@@ -76,9 +76,9 @@ test("readBodies() refuses a body that is compressed", async () => {
   assert.equal(answer.json().message, "Body must not be compressed: got gzip");
 });
 
-test("readBodies() takes an empty body of any type, and says which type it was given", async () => {
+test("installBodyParsers() takes an empty body of any type, and says which type it was given", async () => {
   const server = fastify();
-  readBodies(server, clock);
+  installBodyParsers(server, clock);
   server.post("/", async ({ body = "nothing" }) => ({ body }));
   const ask = async (type: string, body: string, url = "/") => {
     const headers = { "content-type": type };

@@ -9,33 +9,33 @@ import { CronosError } from "../../base/errors.ts";
 import { parsePart, plainJson } from "../../base/plain-json.ts";
 import { placeIn, plainBytes } from "../../base/plain-text.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { lightenJson } from "./heavy-json.ts";
+import { stringifyPayloads } from "./heavy-json.ts";
 import { statusError } from "./http-errors.ts";
-import { CUT_LIST, JsonScan } from "./json-scan.ts";
-import type { Piece } from "./json-scan.ts";
-import type { BodyForm } from "./route.ts";
-import { allowStream } from "./streamed-body.ts";
+import { SPLIT_ARRAY_FIELD, JsonCostScanner } from "./json-scan.ts";
+import type { JsonPiece } from "./json-scan.ts";
+import type { BodyFormat } from "./route.ts";
+import { exemptFromRequestTimeout } from "./streamed-body.ts";
 
 /** The content types of newline-delimited JSON. */
 const lineTypes = ["application/x-ndjson", "application/ndjson", "application/jsonl"];
 
 /** The largest body that is read before the credentials are checked. */
-const strangerBytesMax = 64 * 1024;
+const unauthenticatedBytesMax = 64 * 1024;
 /** The number of bytes scanned in one tick of the event loop, which takes a few milliseconds. */
 const scannedBytes = 1024 * 1024;
 
 /** The sizes of bodies that were sent without Content-Length. */
-const untold = new WeakMap<FastifyRequest, number>();
+const undeclaredSizes = new WeakMap<FastifyRequest, number>();
 
 /** Installs this parser in the server. Bodies that are not JSON are rejected on every path. */
-export function readBodies(server: FastifyInstance, clock: Pick<Clock, "soon">): void {
+export function installBodyParsers(server: FastifyInstance, clock: Pick<Clock, "soon">): void {
   server.removeAllContentTypeParsers();
   const pause = () => new Promise<void>((resolve) => clock.soon(resolve));
   const read = async (request: FastifyRequest, body: string | Buffer): Promise<unknown> => {
     const { "content-encoding": encoding = "identity" } = request.headers;
     // An unknown path is reported before errors in the body.
     if (request.is404) return undefined;
-    if (request.headers["content-length"] === undefined) untold.set(request, body.length);
+    if (request.headers["content-length"] === undefined) undeclaredSizes.set(request, body.length);
     if (encoding === "identity") {
       const isText = formOf(request) !== "value";
       return isText ? plainBytes(body as Buffer) : readJson(body as Buffer, pause);
@@ -50,7 +50,7 @@ export function readBodies(server: FastifyInstance, clock: Pick<Clock, "soon">):
     if (is404) done(null, undefined);
     else if (formOf(request) !== "text or lines") done(unknownType(headers["content-type"]));
     else if (encoding === "identity") {
-      allowStream(request.raw);
+      exemptFromRequestTimeout(request.raw);
       done(null, body);
     } else done(statusError(415, `Body must not be compressed: got ${encoding.slice(0, 100)}`));
   });
@@ -63,10 +63,10 @@ export function readBodies(server: FastifyInstance, clock: Pick<Clock, "soon">):
 
 /** The Fastify route config that passes a route's `bodyForm` to the body parser. */
 export interface BodyConfig {
-  readonly bodyForm?: BodyForm | undefined;
+  readonly bodyForm?: BodyFormat | undefined;
 }
 
-function formOf({ routeOptions }: FastifyRequest): BodyForm {
+function formOf({ routeOptions }: FastifyRequest): BodyFormat {
   return (routeOptions.config as BodyConfig).bodyForm ?? "value";
 }
 
@@ -82,13 +82,13 @@ export function isStreamed(request: FastifyRequest): boolean {
  * Returns the Content-Length of a buffered body, or 0 if the body is streamed or has no such
  * header.
  */
-export function toldBytes(request: FastifyRequest): number {
+export function declaredBodyBytes(request: FastifyRequest): number {
   return isStreamed(request) ? 0 : Number(request.headers["content-length"] ?? 0);
 }
 
 /** Returns the size of a buffered body that had no Content-Length, or 0 for any other body. */
-export function untoldBytes(request: FastifyRequest): number {
-  return untold.get(request) ?? 0;
+export function undeclaredBodyBytes(request: FastifyRequest): number {
+  return undeclaredSizes.get(request) ?? 0;
 }
 
 /** Whether a request with these headers has a body that is not empty. */
@@ -100,20 +100,20 @@ export function hasBody(headers: IncomingHttpHeaders): boolean {
 /** Whether the credentials must be checked first: a large body may take much memory. */
 export function hasLargeBody(headers: IncomingHttpHeaders): boolean {
   const { "content-length": length = "0", "transfer-encoding": encoding } = headers;
-  return encoding !== undefined || Number(length) > strangerBytesMax;
+  return encoding !== undefined || Number(length) > unauthenticatedBytesMax;
 }
 
 /** Parses a body, calling `pause` between steps. Returns undefined for an empty body. */
 export async function readJson(given: Buffer, pause: () => Promise<void>): Promise<unknown> {
   const body = plainBytes(given);
-  const scan = new JsonScan(body);
+  const scan = new JsonCostScanner(body);
   // Pause first, because concatenating a large body has already taken time.
   if (body.length > scannedBytes) await pause();
   while (!scan.step(scannedBytes)) await pause();
   const { pieces } = scan;
   if (pieces.length === 0) {
     const isToBeLightened = scan.isHeavy && isUtf8(body);
-    const light = isToBeLightened ? await lightenJson(body.toString("utf8")) : undefined;
+    const light = isToBeLightened ? await stringifyPayloads(body.toString("utf8")) : undefined;
     return light === undefined ? parseJson(body) : JSON.parse(light);
   }
   if (scan.isHeavy) {
@@ -133,27 +133,27 @@ export async function readJson(given: Buffer, pause: () => Promise<void>): Promi
     items = [];
   }
   if (pieces.at(-1)?.isLast !== true) {
-    throw notJson(`it ends too early, at ${placeOf(body, body.length)}`);
+    throw notJson(`it ends too early, at ${lineAndColumnAt(body, body.length)}`);
   }
   const value = parsePart(textAround(body, pieces), "Body", (text, at) => {
-    return placeOf(body, placeBehind(pieces, Buffer.byteLength(text.slice(0, at))));
+    return lineAndColumnAt(body, offsetInBody(pieces, Buffer.byteLength(text.slice(0, at))));
   });
   // The scan guarantees that the value is an object. If the field occurs twice, the last array
   // wins.
-  (value as Record<string, unknown>)[CUT_LIST] = list;
+  (value as Record<string, unknown>)[SPLIT_ARRAY_FIELD] = list;
   return value;
 }
 
-async function itemsOf(body: Buffer, piece: Piece): Promise<readonly unknown[]> {
+async function itemsOf(body: Buffer, piece: JsonPiece): Promise<readonly unknown[]> {
   const { start, end, isHeavy } = piece;
   const text = `[${body.toString("utf8", start, end)}]`;
-  const light = isHeavy ? await lightenJson(text) : undefined;
+  const light = isHeavy ? await stringifyPayloads(text) : undefined;
   if (light !== undefined) return JSON.parse(light);
   const items = parsePart(text, "Body", (part, at) => {
-    return placeOf(body, start - 1 + Buffer.byteLength(part.slice(0, at)));
+    return lineAndColumnAt(body, start - 1 + Buffer.byteLength(part.slice(0, at)));
   });
   if (Array.isArray(items) && items.length > 0) return items;
-  throw notJson(`${placeOf(body, end)} has unexpected ","`);
+  throw notJson(`${lineAndColumnAt(body, end)} has unexpected ","`);
 }
 
 function notJson(fault: string): CronosError {
@@ -161,7 +161,7 @@ function notJson(fault: string): CronosError {
 }
 
 /** Returns the body's text without the pieces, which leaves the events array empty. */
-function textAround(body: Buffer, pieces: readonly Piece[]): string {
+function textAround(body: Buffer, pieces: readonly JsonPiece[]): string {
   let text = "";
   let at = 0;
   let isFirst = true;
@@ -174,7 +174,7 @@ function textAround(body: Buffer, pieces: readonly Piece[]): string {
 }
 
 /** Converts an offset in the result of textAround() to an offset in the body. */
-function placeBehind(pieces: readonly Piece[], at: number): number {
+function offsetInBody(pieces: readonly JsonPiece[], at: number): number {
   let place = at;
   for (const { start, end, isLast } of pieces) {
     if (start <= place) place += end - start + (isLast ? 0 : 1);
@@ -183,7 +183,7 @@ function placeBehind(pieces: readonly Piece[], at: number): number {
 }
 
 /** Returns the line and column of a byte offset. */
-function placeOf(body: Buffer, at: number): string {
+function lineAndColumnAt(body: Buffer, at: number): string {
   const before = body.toString("utf8", 0, at);
   return placeIn(before, before.length);
 }

@@ -19,7 +19,7 @@ const restBytesMax = 64 * 1024 * 1024;
 const silenceMsMax = 5_000;
 
 /** A function that sends the error response for a thrown value. */
-export type AnswerError = (
+export type ErrorResponder = (
   thrown: unknown,
   request: FastifyRequest,
   reply: FastifyReply,
@@ -41,9 +41,9 @@ export function methodsByPath(routes: readonly Route[]): (path: string) => reado
 }
 
 /** Returns the handler for requests that match no route. */
-export function refuseUnknown(
+export function notFoundHandler(
   routes: readonly Route[],
-  answer: AnswerError,
+  answer: ErrorResponder,
 ): (request: FastifyRequest, reply: FastifyReply) => FastifyReply {
   const methodsOf = methodsByPath(routes);
   return (request, reply) => {
@@ -61,7 +61,7 @@ export function refuseUnknown(
 }
 
 /** The error for a URL that the router cannot read. */
-export function unreadableUrl({ code }: FastifyError, url: string): CronosError {
+export function malformedUrlError({ code }: FastifyError, url: string): CronosError {
   const expected =
     code === "FST_ERR_BAD_URL" ? "percent-encoded UTF-8" : "names of at most 255 characters";
   return invalid("path", url, expected);
@@ -74,7 +74,10 @@ const unreadable: Readonly<Record<string, readonly [status: number, message: str
 };
 
 /** Responds to malformed HTTP with an error, and closes the connection. */
-export function refuseUnreadable(error: Error & { readonly code?: string }, socket: Socket): void {
+export function rejectMalformedRequest(
+  error: Error & { readonly code?: string },
+  socket: Socket,
+): void {
   if (error.code === "ECONNRESET" || socket.destroyed) return;
   if (error.code === "ERR_HTTP_REQUEST_TIMEOUT" && isStreamingBody(socket)) return;
   const fault = error.message.replace(/^Parse Error: ./, (text) => text.slice(-1).toLowerCase());
@@ -84,7 +87,7 @@ export function refuseUnreadable(error: Error & { readonly code?: string }, sock
 }
 
 /** Answers a plain HTTP client on a port that accepts only TLS. */
-export function refusePlain(socket: Socket): void {
+export function rejectPlainHttp(socket: Socket): void {
   socket.on("error", () => {});
   endWith(socket, 400, "This port accepts HTTPS only (--tls-only): use https://, not http://");
 }

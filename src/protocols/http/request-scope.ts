@@ -22,15 +22,15 @@ import { userPrincipal } from "../../engine/series/access/series-principal.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import { globalNamespace } from "../../engine/common/session-namespace.ts";
 import type { RequestScope } from "../../engine/limits/limits.ts";
-import { visitOf } from "./console/visits.ts";
+import { browserContextOf } from "./console/visits.ts";
 import {
-  alone,
-  isInNamespace,
-  isOfSeries,
+  standaloneClusterView,
+  isNamespacedRoute,
+  isSeriesRoute,
   limitsPath,
   namespaceParameter,
   noBrokers,
-  refuseAlone,
+  throwNotClustered,
 } from "./route.ts";
 import type { AnyRequest, HttpBackend, Route } from "./route.ts";
 
@@ -41,10 +41,10 @@ export function scopedBackend(
   backend: HttpBackend,
 ): HttpBackend {
   const { path } = each;
-  if (isInNamespace(each)) return namespaceBackend(request, backend);
+  if (isNamespacedRoute(each)) return namespaceBackend(request, backend);
   if (path.startsWith(limitsPath)) return withSender(each, request, backend);
   const { seriesKeys, seriesAccess } = backend;
-  if (!isOfSeries(each) || seriesKeys === undefined) return backend;
+  if (!isSeriesRoute(each) || seriesKeys === undefined) return backend;
   if (seriesAccess === undefined) return backend;
   const sender = {
     header: request.headers.authorization,
@@ -65,7 +65,8 @@ function namespaceBackend(request: FastifyRequest, backend: HttpBackend): HttpBa
   const { users } = backend;
   const { authorization } = request.headers;
   const own = users && authenticateHeader(users, authorization, clientAddressOf(request));
-  const account = own && visitOf(request)?.readOnly !== undefined ? readOnlyAccount(own) : own;
+  const account =
+    own && browserContextOf(request)?.readOnly !== undefined ? readOnlyAccount(own) : own;
   const home = homeNamespace(account?.access);
   const { [namespaceParameter]: named, ...query } = request.query as Record<string, unknown>;
   const namespace = named ?? home;
@@ -120,7 +121,7 @@ function withPermissions(
     },
     cluster: () => {
       mayRead();
-      return backend.cluster?.() ?? alone;
+      return backend.cluster?.() ?? standaloneClusterView;
     },
     brokers: async () => {
       mayRead();
@@ -132,7 +133,7 @@ function withPermissions(
     },
     verify: async (after) => {
       requireAccess(account, adminRequest("failover"));
-      return (backend.verify ?? refuseAlone)(after);
+      return (backend.verify ?? throwNotClustered)(after);
     },
     ...(backup && {
       backup: async (since) => {
@@ -168,12 +169,12 @@ export function limitScopeOf(
   { users, seriesAccess }: HttpBackend,
 ): RequestScope | undefined {
   const { authorization } = request.headers;
-  if (isOfSeries({ path })) {
+  if (isSeriesRoute({ path })) {
     const credentials = seriesCredentials(new Map(), authorization);
     const sender = seriesAccess?.authenticate(credentials, clientAddressOf(request));
     return typeof sender === "object" ? { account: sender.account, key: sender.key } : undefined;
   }
-  const account = isInNamespace({ path })
+  const account = isNamespacedRoute({ path })
     ? users && accountForHeader(users, authorization)
     : undefined;
   if (account === undefined) return undefined;

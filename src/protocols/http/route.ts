@@ -27,7 +27,7 @@ import type { StatsSource } from "../../engine/common/metrics.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Caller } from "./documents/caller.ts";
 import type { HttpDocuments } from "./documents/http-documents.ts";
-import type { Check, JsonSchema, Schema } from "./schema.ts";
+import type { Validator, JsonSchema, Schema } from "./schema.ts";
 import { object } from "./schema.ts";
 import type { ServerControl } from "./server-control.ts";
 import type { MonitorService } from "../../engine/monitor/monitors.ts";
@@ -90,7 +90,7 @@ export interface HttpBackend {
    */
   readonly sender?: SeriesPrincipal;
   /** Information about the browser, set for requests to /session. */
-  readonly browser?: Browser;
+  readonly browser?: BrowserInfo;
   /** Returns the full names of all namespaces. */
   namespaces?(): Iterable<string>;
   /** The name of this node. */
@@ -124,7 +124,7 @@ export interface HttpBackend {
 }
 
 /** The sender of a request to /session. */
-export interface Browser {
+export interface BrowserInfo {
   readonly headers: IncomingHttpHeaders;
   /** Whether the browser uses TLS, either to this server or to a proxy. */
   readonly isSecure: boolean;
@@ -137,7 +137,7 @@ export interface Browser {
 }
 
 /** The cluster view that a standalone server reports. */
-export const alone: ClusterView = {
+export const standaloneClusterView: ClusterView = {
   node: "",
   leader: undefined,
   epoch: 0,
@@ -164,13 +164,13 @@ export interface RouteRequest<P, Q, B> {
    */
   waitSignal(): AbortSignal;
   /** Returns a validator for parts of the body that the handler validates itself. */
-  checkOf<T>(schema: Schema<T>): Check<T>;
+  checkOf<T>(schema: Schema<T>): Validator<T>;
 }
 
 export type AnyRequest = RouteRequest<unknown, unknown, unknown>;
 
 /** The response of a route. An object is sent as JSON, text and streams as they are. */
-export interface RouteAnswer {
+export interface RouteResult {
   readonly status: number;
   readonly body: object | string | Readable;
   /** The Content-Type of the body; application/json by default. */
@@ -181,7 +181,7 @@ export interface RouteAnswer {
 }
 
 /** One possible response, as described in the OpenAPI document. */
-export interface RouteResponse {
+export interface ResponseSpec {
   readonly description: string;
   /** The schema of the body for each content type. */
   readonly content: Readonly<Record<string, JsonSchema>>;
@@ -189,7 +189,7 @@ export interface RouteResponse {
 
 export type RouteMethod = "GET" | "POST" | "PUT" | "PATCH" | "DELETE";
 
-export type BodyForm = "value" | "text" | "text or lines";
+export type BodyFormat = "value" | "text" | "text or lines";
 
 export interface Route<P = unknown, Q = unknown, B = unknown> {
   readonly method: RouteMethod;
@@ -220,11 +220,11 @@ export interface Route<P = unknown, Q = unknown, B = unknown> {
    * How the handler receives the body: parsed ("value", the default), as unparsed JSON bytes
    * ("text"), or as either bytes or an NDJSON stream ("text or lines").
    */
-  readonly bodyForm?: BodyForm;
+  readonly bodyForm?: BodyFormat;
   /** Whether the route is exempt from the sender's limits. */
   readonly isUnlimited?: boolean;
-  readonly responses: Readonly<Record<number, RouteResponse>>;
-  handle(request: RouteRequest<P, Q, B>, backend: HttpBackend): Promise<RouteAnswer>;
+  readonly responses: Readonly<Record<number, ResponseSpec>>;
+  handle(request: RouteRequest<P, Q, B>, backend: HttpBackend): Promise<RouteResult>;
 }
 
 /** The query parameter that selects the namespace of a request. */
@@ -240,7 +240,7 @@ export const sessionPath = "/session";
 export const commandPath = "/api/v1/command";
 
 /** Returns whether the route writes regardless of its arguments. */
-export function isChanging({ method, path, operation }: Route): boolean {
+export function isWriteRoute({ method, path, operation }: Route): boolean {
   if (operation !== undefined) return operation.writes([]);
   return method !== "GET" && path !== sessionPath && path !== commandPath;
 }
@@ -248,15 +248,15 @@ export function isChanging({ method, path, operation }: Route): boolean {
 export const queriesPath = "/api/v1/queries";
 
 /** Returns whether the route uses time-series authentication and permissions. */
-export function isOfSeries({ path }: Pick<Route, "path">): boolean {
+export function isSeriesRoute({ path }: Pick<Route, "path">): boolean {
   return path.startsWith("/api/v1/series/") || path === queriesPath;
 }
 
 export const limitsPath = "/api/v1/limits";
 
 /** Whether the route works in a namespace. */
-export function isInNamespace({ path }: Pick<Route, "path">): boolean {
-  return path.startsWith("/api/") && !isOfSeries({ path }) && !path.startsWith(limitsPath);
+export function isNamespacedRoute({ path }: Pick<Route, "path">): boolean {
+  return path.startsWith("/api/") && !isSeriesRoute({ path }) && !path.startsWith(limitsPath);
 }
 
 /** A route before routeGroup() names it. It has a tag only to override that of its group. */
@@ -292,16 +292,16 @@ export function route<P = object, Q = object, B = undefined>(
 }
 
 /** Describes a JSON response for the OpenAPI document. */
-export function json<T>(description: string, schema: Schema<T>): RouteResponse {
+export function jsonResponse<T>(description: string, schema: Schema<T>): ResponseSpec {
   return { description, content: { "application/json": schema.json } };
 }
 
 /** Returns a 200 response with the object as JSON. */
-export function ok(body: object): RouteAnswer {
+export function ok(body: object): RouteResult {
   return { status: 200, body };
 }
 
 /** Throws NOT_FOUND. Routes that need a cluster call this on a standalone server. */
-export function refuseAlone(): never {
+export function throwNotClustered(): never {
   throw new CronosError("NOT_FOUND", "The server is not part of a cluster");
 }

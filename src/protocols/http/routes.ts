@@ -15,7 +15,7 @@ import { documentRoutes } from "./routes/document-routes.ts";
 import { documentWatchRoutes } from "./routes/document-watch-routes.ts";
 import { eventRoutes } from "./routes/event-routes.ts";
 import { groupRoutes } from "./routes/group-routes.ts";
-import { operationRoutes, probeRoutes } from "./routes/operation-routes.ts";
+import { operatorRoutes, probeRoutes } from "./routes/operation-routes.ts";
 import { publishRoutes } from "./routes/publish-routes.ts";
 import { replayRoutes } from "./routes/replay-routes.ts";
 import { resultRoutes } from "./routes/result-routes.ts";
@@ -70,7 +70,7 @@ export const routes: readonly Route[] = [
   ...seriesKeyRoutes,
   ...limitRoutes,
   ...probeRoutes,
-  ...operationRoutes,
+  ...operatorRoutes,
   ...serverRoutes,
   ...shardRoutes,
   ...sessionRoutes,

@@ -54,7 +54,7 @@ export type ValueOf<S> = S extends Schema<infer T> ? T : never;
  * Returns the value if it is valid. Otherwise throws INVALID_ARGUMENT, with `place` as the field's
  * name.
  */
-export type Check<T> = (value: unknown, place: string) => T;
+export type Validator<T> = (value: unknown, place: string) => T;
 
 type Fields = Readonly<Record<string, Schema<unknown>>>;
 type OptionalNames<F> = {

@@ -3,8 +3,8 @@ import type { FastifyReply } from "fastify";
 import type { OutgoingHttpHeaders } from "node:http";
 import { Socket } from "node:net";
 import { Readable } from "node:stream";
-import type { RouteAnswer } from "./route.ts";
-import { LentBody } from "./lent-body.ts";
+import type { RouteResult } from "./route.ts";
+import { ReusedBufferBody } from "./lent-body.ts";
 
 /**
  * The idle time on a long-lived stream after which the kernel sends TCP keepalive probes, for ten
@@ -15,7 +15,7 @@ const keepaliveMs = 4_000;
 
 /** Sends a response. A stream's `finish` function is kept in `endless` while the stream is open. */
 export function sendResponse(
-  answer: RouteAnswer,
+  answer: RouteResult,
   reply: FastifyReply,
   endless: Set<() => void>,
 ): FastifyReply {
@@ -23,11 +23,11 @@ export function sendResponse(
   reply.code(status);
   if (headers !== undefined) reply.headers(headers);
   if (contentType !== undefined) reply.header("content-type", contentType);
-  if (body instanceof Readable || body instanceof LentBody) {
+  if (body instanceof Readable || body instanceof ReusedBufferBody) {
     // The second header is for nginx, which would buffer the stream.
     reply.header("cache-control", "no-store").header("x-accel-buffering", "no");
   }
-  if (body instanceof LentBody) {
+  if (body instanceof ReusedBufferBody) {
     if (reply.request.method === "HEAD") return reply.send();
     reply.hijack().raw.writeHead(status, reply.getHeaders() as OutgoingHttpHeaders);
     void body.writeTo(reply.raw);

@@ -8,7 +8,7 @@ import type { ValueOf } from "./schema.ts";
 export interface ServerControl {
   status(): Promise<ServerStatus>;
   /** Reloads the settings. If they are invalid, throws INVALID_ARGUMENT and changes nothing. */
-  reload(): Reloaded;
+  reload(): ReloadResult;
 }
 
 export const ServerStatus = object(
@@ -56,11 +56,11 @@ export const ServerStatus = object(
 );
 export type ServerStatus = ValueOf<typeof ServerStatus>;
 
-export const Reloaded = object(
+export const ReloadResult = object(
   {
     changed: array(object({ setting: string(), from: string(), to: string() })),
     needRestart: array(string(), { description: "Settings whose new value is not in effect" }),
   },
   { title: "Reloaded" },
 );
-export type Reloaded = ValueOf<typeof Reloaded>;
+export type ReloadResult = ValueOf<typeof ReloadResult>;

@@ -4,16 +4,16 @@ import { createServer, request } from "node:http";
 import type { IncomingMessage } from "node:http";
 import type { AddressInfo, Socket } from "node:net";
 import { test } from "node:test";
-import { refuseUnreadable } from "./refused-requests.ts";
-import { allowStream, isStreamingBody } from "./streamed-body.ts";
+import { rejectMalformedRequest } from "./refused-requests.ts";
+import { exemptFromRequestTimeout, isStreamingBody } from "./streamed-body.ts";
 
 test("a body that is a stream may take longer than other requests", async () => {
   const server = createServer({ connectionsCheckingInterval: 20 });
-  server.on("clientError", refuseUnreadable);
+  server.on("clientError", rejectMalformedRequest);
   const sockets: Socket[] = [];
   server.on("request", (incoming, response) => {
     sockets.push(incoming.socket);
-    if (incoming.url === "/stream") allowStream(incoming);
+    if (incoming.url === "/stream") exemptFromRequestTimeout(incoming);
     incoming.resume().once("end", () => response.end("whole"));
   });
   await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));

@@ -6,7 +6,7 @@ import type { Socket } from "node:net";
  * The idle timeout of a streamed body. It also runs while the server has paused reading for
  * backpressure.
  */
-const SILENCE_MS_MAX = 120_000;
+const IDLE_MS_MAX = 120_000;
 
 const sockets = new WeakSet<Socket>();
 
@@ -19,11 +19,11 @@ export function isStreamingBody(socket: Socket): boolean {
 }
 
 /** Replaces the request timeout with an idle timeout until the request ends. */
-export function allowStream(request: IncomingMessage): void {
+export function exemptFromRequestTimeout(request: IncomingMessage): void {
   const { socket } = request;
   const end = (): void => void socket.destroy();
   sockets.add(socket);
-  socket.setTimeout(SILENCE_MS_MAX, end);
+  socket.setTimeout(IDLE_MS_MAX, end);
   request.once("close", () => {
     sockets.delete(socket);
     socket.setTimeout(0, end);

@@ -8,7 +8,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Authority } from "../../../test/support/certificates.ts";
 import { RealClock } from "../../ports/real-clock.ts";
-import { addressesOf, TlsConnections } from "./tls-connections.ts";
+import { listenAddressesOf, TlsConnections } from "./tls-connections.ts";
 
 const authority = new Authority();
 
@@ -63,9 +63,9 @@ test("TlsConnections serves HTTP and HTTPS at an additional address until it is 
   await assert.rejects(once(get(options), "response"), { code: "ECONNREFUSED" });
 });
 
-test("addressesOf() resolves only localhost", async () => {
-  assert.deepEqual(await addressesOf("db.example"), ["db.example"]);
-  const addresses = await addressesOf("localhost");
+test("listenAddressesOf() resolves only localhost", async () => {
+  assert.deepEqual(await listenAddressesOf("db.example"), ["db.example"]);
+  const addresses = await listenAddressesOf("localhost");
   assert.ok(addresses.every((address) => ["127.0.0.1", "::1"].includes(address)));
   assert.ok(addresses.length > 0);
 });

@@ -10,7 +10,7 @@ import type { Clock } from "../../ports/clock.ts";
 import type { ClientSocket } from "../open-port.ts";
 import { TlsPort } from "../tls-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
-import { refusePlain } from "./refused-requests.ts";
+import { rejectPlainHttp } from "./refused-requests.ts";
 
 export interface TlsConnectionsOptions {
   readonly tls: ListenerTls;
@@ -29,7 +29,7 @@ export class TlsConnections {
     const refuse = (socket: Socket): void => {
       this.#refused.add(socket);
       socket.once("close", () => this.#refused.delete(socket));
-      refusePlain(socket);
+      rejectPlainHttp(socket);
     };
     const plain = tls.isOnly ? refuse : serve;
     this.#gate = new TlsPort({ tls, clock, protocols: ["http/1.1"], secure: serve, plain });
@@ -74,7 +74,7 @@ export function connectionHandler(server: Server): (connection: ClientSocket) =>
  * Returns all addresses to listen at for `host`. "localhost" is resolved here, because Fastify
  * would create additional servers whose connections cannot be intercepted.
  */
-export async function addressesOf(host: string): Promise<readonly string[]> {
+export async function listenAddressesOf(host: string): Promise<readonly string[]> {
   if (host.toLowerCase() !== "localhost") return [host];
   const found = await lookup(host, { all: true });
   return [...new Set(found.map(({ address }) => address))];

@@ -23,8 +23,8 @@ export interface UnreadBodyOptions {
 }
 
 /** Adds the hooks that handle Expect: 100-continue and discard unread bodies. */
-export function answerBeforeBody(server: FastifyInstance, options: UnreadBodyOptions): void {
-  askFirst(server);
+export function drainUnreadBodies(server: FastifyInstance, options: UnreadBodyOptions): void {
+  handleExpectContinue(server);
   // oxlint-disable-next-line max-params -- the framework's hook
   server.addHook("onSend", (request, reply, payload: unknown, done) => {
     const { raw, headers } = request;
@@ -65,7 +65,7 @@ function untilBodyEnds(
   return answer;
 }
 
-function askFirst(server: FastifyInstance): void {
+function handleExpectContinue(server: FastifyInstance): void {
   const asking = new WeakSet<IncomingMessage>();
   server.server.on("checkContinue", (request, response) => {
     asking.add(request);
@@ -73,12 +73,12 @@ function askFirst(server: FastifyInstance): void {
   });
   // oxlint-disable-next-line max-params -- the framework's hook
   server.addHook("preParsing", (request, reply, _payload, done) => {
-    if (asking.has(request.raw) && mayCome(request)) reply.raw.writeContinue();
+    if (asking.has(request.raw) && isWithinBodyLimit(request)) reply.raw.writeContinue();
     done();
   });
 }
 
-function mayCome(request: FastifyRequest): boolean {
+function isWithinBodyLimit(request: FastifyRequest): boolean {
   const { headers, routeOptions } = request;
   if (isStreamed(request)) return true;
   return Number(headers["content-length"] ?? 0) <= (routeOptions.bodyLimit ?? 0);

@@ -3,7 +3,7 @@ import type { FastifyReply } from "fastify";
 import { CronosError } from "../../base/errors.ts";
 
 /** `onClosing` holds the functions that the server calls when it begins to close. */
-export function waitSignal(reply: FastifyReply, onClosing: Set<() => void>): AbortSignal {
+export function longPollSignal(reply: FastifyReply, onClosing: Set<() => void>): AbortSignal {
   const controller = new AbortController();
   const { socket } = reply.request;
   const abort = (): void => {

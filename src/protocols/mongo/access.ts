@@ -5,23 +5,23 @@ import { replicaSetRule } from "../../engine/auth/roles.ts";
 import { firstDenial } from "../../engine/operations/gate.ts";
 import type { Operation, OperationScope } from "../../engine/operations/operation.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import type { Call, Decode, MongoCommand, OperationCall } from "./command.ts";
+import type { CommandCall, OperationsOfCall, MongoCommand, OperationCall } from "./command.ts";
 
 /**
  * Returns the command's scope: the collection that its first argument names, or else the whole
  * database.
  */
-export function placeOf({ args }: Call): OperationScope {
+export function commandScope({ args }: CommandCall): OperationScope {
   const name = args.value(args.name);
   const bucket = typeof name === "string" && name !== "" ? name : undefined;
   return { namespace: args.database, bucket };
 }
 
-export function onCollection(operation: Operation): Decode {
-  return (call) => [{ ...placeOf(call), operation }];
+export function collectionOperation(operation: Operation): OperationsOfCall {
+  return (call) => [{ ...commandScope(call), operation }];
 }
 
-export function onDatabase(operation: Operation): Decode {
+export function databaseOperation(operation: Operation): OperationsOfCall {
   return ({ args }) => [{ namespace: args.database, operation }];
 }
 
@@ -29,7 +29,7 @@ export function onDatabase(operation: Operation): Decode {
  * Declares an administrative command that requires the same permissions as the Redis command
  * `command`.
  */
-export function onServer(command: string): Decode {
+export function serverOperation(command: string): OperationsOfCall {
   const operation = { needs: () => [adminRequest(command)], writes: () => false };
   return ({ args }) => [{ namespace: args.database, operation }];
 }
@@ -38,7 +38,10 @@ export function onServer(command: string): Decode {
  * Returns the operation with `more` merged into its first access request, so that roles can
  * distinguish the command. See engine/auth/roles.ts.
  */
-export function withAction(call: OperationCall, more: Partial<AccessRequest>): OperationCall {
+export function withAccessDetails(
+  call: OperationCall,
+  more: Partial<AccessRequest>,
+): OperationCall {
   const { operation } = call;
   const needs: Operation["needs"] = (args, place) => {
     return operation.needs(args, place).map((each, at) => (at === 0 ? { ...each, ...more } : each));
@@ -46,11 +49,16 @@ export function withAction(call: OperationCall, more: Partial<AccessRequest>): O
   return { ...call, operation: { writes: operation.writes, needs } };
 }
 
-export const onReplicaSet: Decode = (call) => {
-  return onServer("info")(call).map((each) => withAction(each, { rules: [replicaSetRule] }));
+export const replicaSetOperation: OperationsOfCall = (call) => {
+  return serverOperation("info")(call).map((each) =>
+    withAccessDetails(each, { rules: [replicaSetRule] }),
+  );
 };
 
-export function operationsOf(call: Call, { operations }: MongoCommand): readonly OperationCall[] {
+export function operationsOf(
+  call: CommandCall,
+  { operations }: MongoCommand,
+): readonly OperationCall[] {
   return typeof operations === "string" ? [] : operations(call);
 }
 
@@ -59,7 +67,11 @@ export function writesAny(calls: readonly OperationCall[]): boolean {
 }
 
 /** Throws Unauthorized unless the client may run all operations in `calls`. */
-export function checkAccess(call: Call, name: string, calls: readonly OperationCall[]): void {
+export function checkAccess(
+  call: CommandCall,
+  name: string,
+  calls: readonly OperationCall[],
+): void {
   const { client, args } = call;
   const { account } = client;
   if (account.access.isUnrestricted) return;

@@ -1,6 +1,6 @@
 /** Applies the limits of the user and the database (engine/limits) to MongoDB commands. */
 import type { Limits } from "../../engine/limits/limits.ts";
-import type { Call, MongoCommand, OperationCall } from "./command.ts";
+import type { CommandCall, MongoCommand, OperationCall } from "./command.ts";
 
 /** Commands that release resources, and are therefore never limited. */
 const freeNames: ReadonlySet<string> = new Set(["killCursors", "endSessions", "killSessions"]);
@@ -12,7 +12,7 @@ export function isUnlimited({ name, operations, endsTransaction }: MongoCommand)
 
 /** Counts a command against the limits. Throws LIMIT_EXCEEDED. */
 export function admitCall(
-  call: Call,
+  call: CommandCall,
   { command, operations }: { command: MongoCommand; operations: readonly OperationCall[] },
   limits: Limits,
 ): void {

@@ -4,13 +4,13 @@ import type { BsonDocument } from "../../bson/types.ts";
 import type { BucketOptions } from "../../engine/documents/documents-api.ts";
 import { cappedLimits } from "../../models/documents/capped.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import type { Fields } from "./request/fields.ts";
+import type { FieldReader } from "./request/fields.ts";
 
 /**
  * Returns the capped-collection options of a create command, or undefined if the collection is not
  * capped.
  */
-export function cappedOptions(args: Fields): BsonDocument | undefined {
+export function cappedOptions(args: FieldReader): BsonDocument | undefined {
   const size = args.count("size");
   const max = args.count("max");
   if (args.flag("capped") === true) {
@@ -23,7 +23,7 @@ export function cappedOptions(args: Fields): BsonDocument | undefined {
 }
 
 /** The limits that collMod changes. They apply from the next insert on. */
-export function changedLimits(options: BucketOptions, args: Fields): BsonDocument {
+export function changedCappedLimits(options: BucketOptions, args: FieldReader): BsonDocument {
   const size = args.count("cappedSize");
   const max = args.count("cappedMax");
   const changed = documentOf({ size, max });

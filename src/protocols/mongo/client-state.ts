@@ -11,7 +11,12 @@ export interface ClientState {
   readonly reachedAt: string;
 }
 
-export function stateOf({ hasProved, userName, metadata, connection }: MongoClient): ClientState {
+export function saveClientState({
+  hasProved,
+  userName,
+  metadata,
+  connection,
+}: MongoClient): ClientState {
   return { user: hasProved ? userName : undefined, metadata, reachedAt: connection.reachedAt };
 }
 
@@ -19,7 +24,7 @@ export function stateOf({ hasProved, userName, metadata, connection }: MongoClie
  * Restores a client's state, or disconnects the client if its user has since been deleted or
  * disabled.
  */
-export function restoreState(client: MongoClient, { user, metadata }: ClientState): void {
+export function restoreClientState(client: MongoClient, { user, metadata }: ClientState): void {
   client.metadata = metadata;
   if (user === undefined) return;
   client.server.leader?.refresh("keys");

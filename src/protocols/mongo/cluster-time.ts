@@ -21,7 +21,7 @@ export function timestampOf(unixMs: number): Timestamp {
 }
 
 /** Converts a Timestamp to Unix ms. */
-export function timeOf({ seconds, increment }: Timestamp): number {
+export function timestampToMs({ seconds, increment }: Timestamp): number {
   return seconds * 1000 + Math.min(999, Math.max(0, increment - 1));
 }
 

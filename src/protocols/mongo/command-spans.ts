@@ -13,9 +13,9 @@ import { endSpan } from "../../ports/tracing.ts";
 import type { MongoClient } from "./client.ts";
 import type { CommandLookup } from "./command.ts";
 import { dispatch } from "./dispatch.ts";
-import type { Reply } from "./dispatch.ts";
+import type { PendingReply } from "./dispatch.ts";
 import { commandNameOf } from "./wire/message.ts";
-import type { Message } from "./wire/message.ts";
+import type { RequestMessage } from "./wire/message.ts";
 
 /**
  * Matches the commands whose first value is a collection name. In other commands it may be a user
@@ -34,9 +34,9 @@ const NAME_CHARACTERS_MAX = 255;
 /** Calls dispatch() inside a trace span. */
 export function dispatchInSpan(
   client: MongoClient,
-  message: Message,
+  message: RequestMessage,
   commands: CommandLookup,
-): MaybePromise<Reply> {
+): MaybePromise<PendingReply> {
   const { body, database } = message;
   const sentName = commandNameOf(body);
   const operation = commands.find(sentName)?.name;

@@ -11,19 +11,19 @@ import type {
 } from "../../engine/operations/operation.ts";
 import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { MongoClient } from "./client.ts";
-import type { Answer } from "./request/answer.ts";
+import type { CommandReply } from "./request/answer.ts";
 import type { CommandArguments } from "./request/arguments.ts";
 import type { ClientSession } from "./sessions/client-session.ts";
 
 /** A running command. */
-export interface Call {
+export interface CommandCall {
   readonly client: MongoClient;
   readonly args: CommandArguments;
   /** The engine context for the command's database and, if there is one, its transaction. */
   readonly context: CallContext;
   /** The client's session, if the command is part of a transaction. */
   readonly transaction: ClientSession | undefined;
-  /** The identity of a retryable write. statementOnce() adds the index of each statement. */
+  /** The identity of a retryable write. retryableStatementId() adds the index of each statement. */
   readonly once?: Omit<Once, "statement"> | undefined;
   /** The atClusterTime to return, if the read concern is "snapshot". */
   readonly snapshotTime?: Timestamp | undefined;
@@ -43,7 +43,7 @@ export interface OperationCall extends OperationScope {
   readonly args?: OperationArguments;
 }
 
-export type Decode = (call: Call) => readonly OperationCall[];
+export type OperationsOfCall = (call: CommandCall) => readonly OperationCall[];
 
 export interface MongoCommand {
   readonly name: string;
@@ -57,7 +57,7 @@ export interface MongoCommand {
    * Returns the operations to check permissions for. Alternatively, "login" allows every client and
    * "user" allows every logged-in user.
    */
-  readonly operations: "login" | "user" | Decode;
+  readonly operations: "login" | "user" | OperationsOfCall;
   /** Whether the command is allowed in a transaction. */
   readonly inTransaction?: true;
   /** Whether the command supports the read concern "snapshot". */
@@ -69,8 +69,8 @@ export interface MongoCommand {
    * reply.
    */
   readonly isRetryable?: true;
-  readonly run: (call: Call) => MaybePromise<Answer>;
+  readonly run: (call: CommandCall) => MaybePromise<CommandReply>;
 }
 
-export type CommandRow = Omit<MongoCommand, "name">;
-export type CommandRows = Readonly<Record<string, CommandRow>>;
+export type CommandDefinition = Omit<MongoCommand, "name">;
+export type CommandDefinitions = Readonly<Record<string, CommandDefinition>>;

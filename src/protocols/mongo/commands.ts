@@ -7,13 +7,13 @@ import { cursorCommands } from "./commands/cursors.ts";
 import { databaseCommands } from "./commands/databases.ts";
 import { explainCommands } from "./commands/explain.ts";
 import { failPointCommands } from "./commands/fail-point.ts";
-import { figureCommands } from "./commands/figures.ts";
+import { statisticsCommands } from "./commands/figures.ts";
 import { fileCommands } from "./commands/file-digest.ts";
 import { findAndModifyCommands } from "./commands/find-and-modify.ts";
 import { helloCommands } from "./commands/hello.ts";
 import { indexCommands } from "./commands/indexes.ts";
 import { loginCommands } from "./commands/login.ts";
-import { operationCommands } from "./commands/operations.ts";
+import { currentOpCommands } from "./commands/operations.ts";
 import { readCommands } from "./commands/reads.ts";
 import { replicaSetCommands } from "./commands/replica-set.ts";
 import { roleCommands } from "./commands/roles.ts";
@@ -37,7 +37,7 @@ const all: readonly MongoCommand[] = Object.entries({
   ...shardingCommands,
   ...explainCommands,
   ...fileCommands,
-  ...figureCommands,
+  ...statisticsCommands,
   ...helloCommands,
   ...loginCommands,
   ...sessionCommands,
@@ -45,7 +45,7 @@ const all: readonly MongoCommand[] = Object.entries({
   ...roleCommands,
   ...serverCommands,
   ...settingCommands,
-  ...operationCommands,
+  ...currentOpCommands,
   ...replicaSetCommands,
   ...failPointCommands,
 }).map(([name, row]) => ({ name, ...row }));

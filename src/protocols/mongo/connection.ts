@@ -12,8 +12,8 @@
  * client sets exhaustAllowed.
  *
  * Memory is limited for one message (`MESSAGE_BYTES_MAX`, less before login), for all messages
- * being received (`InputRoom`), for queued input (`INPUT_WAITING_BYTES`), and for unread replies
- * (`OUTPUT_WAITING_BYTES`).
+ * being received (`InputMemoryBudget`), for queued input (`INPUT_WAITING_BYTES`), and for unread
+ * replies (`OUTPUT_WAITING_BYTES`).
  */
 import type { Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
@@ -21,31 +21,35 @@ import type { ClientKeeper, ClientSocket } from "../open-port.ts";
 import { OutputQueue } from "../resp/output-queue.ts";
 import type { WriteTurn } from "../resp/output-queue.ts";
 import { ServedSocket } from "../served-socket.ts";
-import { restoreState, stateOf } from "./client-state.ts";
+import { restoreClientState, saveClientState } from "./client-state.ts";
 import type { ClientState } from "./client-state.ts";
 import { MongoClient } from "./client.ts";
 import type { ClientConnection } from "./client.ts";
 import { dispatchInSpan } from "./command-spans.ts";
 import type { CommandLookup } from "./command.ts";
 import { dispatch } from "./dispatch.ts";
-import type { Reply } from "./dispatch.ts";
+import type { PendingReply } from "./dispatch.ts";
 import type { MongoServer } from "./mongo-server.ts";
-import { encodeAnswer } from "./request/answer.ts";
-import { failureAnswer } from "./request/failure.ts";
-import { compress, compressedOpcode, decompress, wantsCompressed } from "./wire/compression.ts";
-import { LARGE_BYTES } from "./wire/input-room.ts";
+import { encodeReply } from "./request/answer.ts";
+import { errorReply } from "./request/failure.ts";
+import { compress, compressedOpcode, decompress, shouldCompressReply } from "./wire/compression.ts";
+import { LARGE_MESSAGE_BYTES } from "./wire/input-room.ts";
 import {
-  announceMore,
-  answerMessage,
+  setMoreToCome,
+  replyMessage,
   checkSequences,
   commandNameOf,
   opcodeOf,
   readMessage,
   requestIdOf,
-  SMALL_BYTES,
+  SMALL_MESSAGE_BYTES,
 } from "./wire/message.ts";
-import type { Message } from "./wire/message.ts";
-import { MESSAGE_BYTES_MAX, MessageReader, STRANGER_BYTES_MAX } from "./wire/message-reader.ts";
+import type { RequestMessage } from "./wire/message.ts";
+import {
+  MESSAGE_BYTES_MAX,
+  MessageReader,
+  UNAUTHENTICATED_BYTES_MAX,
+} from "./wire/message-reader.ts";
 import { ProtocolError } from "./wire/protocol-error.ts";
 
 /** The socket is paused when more input than this is queued behind a running command. */
@@ -61,7 +65,7 @@ const LINGER_MS = 5_000;
 const REFUSING_MS = 1_000;
 
 /** The dependencies that all connections of a listener share. */
-export interface SharedParts {
+export interface MongoConnectionParts {
   readonly turn: WriteTurn;
   readonly commands: CommandLookup;
   readonly keeper?: ClientKeeper | undefined;
@@ -71,7 +75,7 @@ export class MongoConnection implements ClientConnection {
   readonly client: MongoClient;
   /** Resolves when the connection has closed, has been handed over, or only rejects commands. */
   readonly closed: Promise<void>;
-  #isOver: () => void = () => {};
+  #resolveClosed: () => void = () => {};
   readonly #server: MongoServer;
   readonly #commands: CommandLookup;
   readonly #socket: ClientSocket;
@@ -84,18 +88,22 @@ export class MongoConnection implements ClientConnection {
   #isWorking = false;
   #isClosing = false;
   #inputEnded = false;
-  #isGone = false;
-  #isPassedOn = false;
+  #isDisconnected = false;
+  #isProxied = false;
   /** Releases or cancels the memory reservation for the large message being received. */
-  #leaveRoom: (() => void) | undefined;
-  #waitsForRoom = false;
+  #releaseMemory: (() => void) | undefined;
+  #waitsForMemory = false;
   #linger: Timer | undefined;
   /** The streaming hello to answer again, if its last reply had the moreToCome flag. */
-  #repeated: Message | undefined;
+  #repeated: RequestMessage | undefined;
   /** The last request with exhaustAllowed, which the next listener replays after a handover. */
   #repeatable: Buffer = Buffer.alloc(0);
 
-  constructor(server: MongoServer, socket: ClientSocket, { turn, commands, keeper }: SharedParts) {
+  constructor(
+    server: MongoServer,
+    socket: ClientSocket,
+    { turn, commands, keeper }: MongoConnectionParts,
+  ) {
     this.#server = server;
     this.#commands = commands;
     this.#socket = socket;
@@ -106,12 +114,12 @@ export class MongoConnection implements ClientConnection {
     this.client = new MongoClient(server, this);
     server.clients.add(this.client);
     this.closed = new Promise((resolve) => {
-      this.#isOver = resolve;
+      this.#resolveClosed = resolve;
     });
     const events = { data: this.#onData, end: this.#onEnd, close: () => this.#closed() };
     this.#served = new ServedSocket(socket, events, keeper);
     this.#resumed = socket.clientState as ClientState | undefined;
-    if (this.#resumed !== undefined) restoreState(this.client, this.#resumed);
+    if (this.#resumed !== undefined) restoreClientState(this.client, this.#resumed);
   }
 
   readonly #onData = (chunk: Buffer): void => {
@@ -120,22 +128,22 @@ export class MongoConnection implements ClientConnection {
     this.#reader.push(chunk);
     this.#work();
     const { expectedBytes } = this.#reader;
-    const isLarge = expectedBytes > LARGE_BYTES;
-    if (isLarge && this.#leaveRoom === undefined) this.#askForRoom(expectedBytes);
+    const isLarge = expectedBytes > LARGE_MESSAGE_BYTES;
+    if (isLarge && this.#releaseMemory === undefined) this.#reserveMemory(expectedBytes);
     const isFull = this.#reader.waitingBytes > INPUT_WAITING_BYTES;
-    if (isFull && !this.#mayGoOn) this.#socket.pause();
+    if (isFull && !this.#canProcess) this.#socket.pause();
   };
 
   /** Reserves memory for a large message, and pauses the socket until the memory is available. */
-  #askForRoom(bytes: number): void {
+  #reserveMemory(bytes: number): void {
     let hasRoom = false;
-    this.#leaveRoom = this.#server.inputRoom.take(bytes, () => {
+    this.#releaseMemory = this.#server.inputRoom.take(bytes, () => {
       hasRoom = true;
-      this.#waitsForRoom = false;
-      if (this.#socket.isPaused() && this.#mayGoOn) this.#socket.resume();
+      this.#waitsForMemory = false;
+      if (this.#socket.isPaused() && this.#canProcess) this.#socket.resume();
     });
     if (hasRoom) return;
-    this.#waitsForRoom = true;
+    this.#waitsForMemory = true;
     this.#socket.pause();
   }
 
@@ -169,7 +177,7 @@ export class MongoConnection implements ClientConnection {
   }
 
   closeSoon(): void {
-    if (this.#isClosing || this.#isPassedOn) return;
+    if (this.#isClosing || this.#isProxied) return;
     this.#isClosing = true;
     this.client.cancelWait?.("timeout");
     if (!this.#isWorking) this.#endIfDone();
@@ -181,7 +189,7 @@ export class MongoConnection implements ClientConnection {
    * the first write that loses its connection, but every write that gets a retryable error.
    */
   leaveSoon(): void {
-    if (this.#isClosing || this.#isPassedOn) return;
+    if (this.#isClosing || this.#isProxied) return;
     if (this.#served.beginLeaving()) return this.closeSoon();
     this.client.isRefused = true;
     this.client.cancelWait?.("timeout");
@@ -193,11 +201,11 @@ export class MongoConnection implements ClientConnection {
     this.#socket.destroy();
   }
 
-  get #passesOn(): boolean {
+  get #shouldProxy(): boolean {
     return this.#server.leader !== undefined && !this.client.isRefused;
   }
 
-  get #mayGoOn(): boolean {
+  get #canProcess(): boolean {
     return !this.#isBusy && !this.#isClosing && this.#output.bytes <= OUTPUT_WAITING_BYTES;
   }
 
@@ -206,87 +214,92 @@ export class MongoConnection implements ClientConnection {
     if (this.#isWorking) return;
     this.#isWorking = true;
     try {
-      while (this.#mayGoOn) {
+      while (this.#canProcess) {
         if (this.#repeated !== undefined && !this.#inputEnded) {
           this.#repeat(this.#repeated);
           continue;
         }
-        this.#reader.bytesMax = this.client.isLoggedIn ? MESSAGE_BYTES_MAX : STRANGER_BYTES_MAX;
+        this.#reader.bytesMax = this.client.isLoggedIn
+          ? MESSAGE_BYTES_MAX
+          : UNAUTHENTICATED_BYTES_MAX;
         const message = this.#reader.next();
         if (message === undefined) {
           this.#isClosing = this.#inputEnded;
           break;
         }
-        this.#leaveRoom?.();
-        this.#leaveRoom = undefined;
-        if (opcodeOf(message) !== compressedOpcode) this.#do(message, false);
-        else this.#wait(this.#passesOn ? this.#passOn(message) : this.#doCompressed(message));
+        this.#releaseMemory?.();
+        this.#releaseMemory = undefined;
+        if (opcodeOf(message) !== compressedOpcode) this.#handle(message, false);
+        else
+          this.#wait(
+            this.#shouldProxy ? this.#proxyToLeader(message) : this.#handleCompressed(message),
+          );
       }
     } catch (error) {
-      this.#breakOff(error);
+      this.#closeAfterError(error);
     }
     this.#isWorking = false;
-    const isRead = this.#mayGoOn && !this.#waitsForRoom;
+    const isRead = this.#canProcess && !this.#waitsForMemory;
     if (isRead && this.#socket.isPaused()) this.#socket.resume();
     this.#settle();
   }
 
-  #repeat(message: Message): void {
+  #repeat(message: RequestMessage): void {
     const answered = this.#answer(message, false);
     if (answered !== undefined) this.#wait(answered);
   }
 
-  async #doCompressed(message: Buffer): Promise<void> {
+  async #handleCompressed(message: Buffer): Promise<void> {
     try {
       const plain = await decompress(message, this.#reader.bytesMax);
-      if (this.#isGone) return;
+      if (this.#isDisconnected) return;
       const read = readMessage(plain);
-      const isCompressed = wantsCompressed(message);
-      if (plain.length > SMALL_BYTES) await this.#doLarge(read, isCompressed);
+      const isCompressed = shouldCompressReply(message);
+      if (plain.length > SMALL_MESSAGE_BYTES) await this.#handleLarge(read, isCompressed);
       else await this.#answer(read, isCompressed);
     } catch (error) {
-      this.#breakOff(error);
+      this.#closeAfterError(error);
     }
   }
 
-  async #doLarge(message: Message, isCompressed: boolean): Promise<void> {
+  async #handleLarge(message: RequestMessage, isCompressed: boolean): Promise<void> {
     try {
       for (const _ of checkSequences(message)) {
         await new Promise<void>((resolve) => this.#server.clock.soon(resolve));
       }
-      if (!this.#isGone) await this.#answer(message, isCompressed);
+      if (!this.#isDisconnected) await this.#answer(message, isCompressed);
     } catch (error) {
-      this.#breakOff(error);
+      this.#closeAfterError(error);
     }
   }
 
-  #do(bytes: Buffer, isCompressed: boolean): void {
+  #handle(bytes: Buffer, isCompressed: boolean): void {
     const message = readMessage(bytes);
     if (message.allowsMore === true) this.#repeatable = bytes;
-    if (this.#passesOn && !isHello(message)) {
-      this.#wait(this.#passOn(bytes));
+    if (this.#shouldProxy && !isHello(message)) {
+      this.#wait(this.#proxyToLeader(bytes));
       return;
     }
-    const isLarge = bytes.length > SMALL_BYTES;
+    const isLarge = bytes.length > SMALL_MESSAGE_BYTES;
     const answered = isLarge
-      ? this.#doLarge(message, isCompressed)
+      ? this.#handleLarge(message, isCompressed)
       : this.#answer(message, isCompressed);
     if (answered !== undefined) this.#wait(answered);
   }
 
-  #answer(message: Message, isCompressed: boolean): Promise<void> | undefined {
+  #answer(message: RequestMessage, isCompressed: boolean): Promise<void> | undefined {
     const askedAt = this.#server.clock.monotonic();
     this.client.hasWaited = false;
     const reply = (isTracing() ? dispatchInSpan : dispatch)(this.client, message, this.#commands);
-    const send = (made: Reply): Promise<void> | undefined => {
+    const send = (made: PendingReply): Promise<void> | undefined => {
       this.client.running = undefined;
-      if (!this.client.hasWaited) this.#tellTime(askedAt, made.settled);
+      if (!this.client.hasWaited) this.#reportLatency(askedAt, made.settled);
       return this.#send(message, made, isCompressed);
     };
     return reply instanceof Promise ? reply.then(send) : send(reply);
   }
 
-  #tellTime(askedAt: number, settled: Promise<void> | undefined): void {
+  #reportLatency(askedAt: number, settled: Promise<void> | undefined): void {
     const { onAnswered, clock } = this.#server;
     if (onAnswered === undefined) return;
     const tell = (): void => onAnswered(clock.monotonic() - askedAt);
@@ -294,16 +307,20 @@ export class MongoConnection implements ClientConnection {
     else settled.then(tell, tell);
   }
 
-  #send(message: Message, reply: Reply, isCompressed: boolean): Promise<void> | undefined {
-    if (this.#isGone) return undefined;
+  #send(
+    message: RequestMessage,
+    reply: PendingReply,
+    isCompressed: boolean,
+  ): Promise<void> | undefined {
+    if (this.#isDisconnected) return undefined;
     if (reply.isCut === true) {
       this.destroy();
       return undefined;
     }
     const hasMore = this.#noteRepetition(message);
     if (!message.wantsAnswer) return undefined;
-    const bytes = answerMessage(message, reply.document);
-    if (hasMore) announceMore(bytes);
+    const bytes = replyMessage(message, reply.document);
+    if (hasMore) setMoreToCome(bytes);
     if (isCompressed) {
       return compress(bytes).then((compressed) => this.#add(message, reply, compressed));
     }
@@ -312,7 +329,7 @@ export class MongoConnection implements ClientConnection {
   }
 
   /** Records and returns whether the message is a streaming hello that will get another reply. */
-  #noteRepetition(message: Message): boolean {
+  #noteRepetition(message: RequestMessage): boolean {
     const { client } = this;
     const isAllowed = message.allowsMore === true && message.wantsAnswer;
     const hasMore = isAllowed && client.awaitedVersion !== undefined;
@@ -322,10 +339,10 @@ export class MongoConnection implements ClientConnection {
     return hasMore;
   }
 
-  #add(message: Message, { settled, instead }: Reply, bytes: Buffer): void {
+  #add(message: RequestMessage, { settled, instead }: PendingReply, bytes: Buffer): void {
     this.#server.traffic.network.bytesOut += bytes.length;
     if (settled === undefined) this.#output.add(bytes);
-    else this.#output.addWhen(settled, bytes, (error) => answerMessage(message, instead(error)));
+    else this.#output.addWhen(settled, bytes, (error) => replyMessage(message, instead(error)));
   }
 
   /** Suspends command processing until `promise` settles. */
@@ -333,7 +350,7 @@ export class MongoConnection implements ClientConnection {
     this.#isBusy = true;
     const goOn = (): void => {
       this.#isBusy = false;
-      if (!this.#isGone) this.#work();
+      if (!this.#isDisconnected) this.#work();
     };
     promise.then(goOn, goOn);
   }
@@ -342,22 +359,22 @@ export class MongoConnection implements ClientConnection {
    * Proxies this message and the rest of the connection to the leader. Resolves only if that fails,
    * after queuing an error reply.
    */
-  async #passOn(bytes: Buffer): Promise<void> {
+  async #proxyToLeader(bytes: Buffer): Promise<void> {
     const { leader } = this.#server;
     if (leader === undefined) return;
-    this.#isPassedOn = true;
+    this.#isProxied = true;
     try {
       const connection = await leader.connect(this.#socket);
-      if (this.#isGone) {
+      if (this.#isDisconnected) {
         connection.destroy();
         return;
       }
       connection.write(Buffer.concat([bytes, this.#reader.takeRest()]));
       this.#served.pipeTo(connection, this.#server.clock);
     } catch (error) {
-      this.#isPassedOn = false;
-      const answer = encodeAnswer(failureAnswer(error), this.#server.time.fields());
-      this.#output.add(answerMessage({ requestId: requestIdOf(bytes), isOld: false }, answer));
+      this.#isProxied = false;
+      const answer = encodeReply(errorReply(error), this.#server.time.fields());
+      this.#output.add(replyMessage({ requestId: requestIdOf(bytes), isOld: false }, answer));
       if (this.#server.isClosing) this.closeSoon();
       return;
     }
@@ -369,7 +386,7 @@ export class MongoConnection implements ClientConnection {
    * Closes the connection after a message could not be read, because the following input cannot be
    * parsed either.
    */
-  #breakOff(error: unknown): void {
+  #closeAfterError(error: unknown): void {
     if (error instanceof ProtocolError) this.#isClosing = true;
     else this.#server.onFault(error, "");
     if (!this.#isClosing || this.#isBusy) this.destroy();
@@ -388,7 +405,7 @@ export class MongoConnection implements ClientConnection {
   #leaveServer(): void {
     this.#server.clients.remove(this.client);
     this.client.reset();
-    this.#isOver();
+    this.#resolveClosed();
   }
 
   #endIfDone(): void {
@@ -398,7 +415,7 @@ export class MongoConnection implements ClientConnection {
     if (this.#served.isLeaving && this.client.login === undefined) {
       const hello = this.#repeated === undefined ? [] : [this.#repeatable];
       const unread = Buffer.concat([...hello, this.#reader.takeRest()]);
-      this.#served.suspend({ state: stateOf(this.client), unread });
+      this.#served.suspend({ state: saveClientState(this.client), unread });
       return;
     }
     this.#socket.end();
@@ -406,16 +423,16 @@ export class MongoConnection implements ClientConnection {
   }
 
   #closed(): void {
-    if (this.#isGone) return;
-    this.#isGone = true;
+    if (this.#isDisconnected) return;
+    this.#isDisconnected = true;
     this.#isClosing = true;
     this.#linger?.cancel();
-    this.#leaveRoom?.();
+    this.#releaseMemory?.();
     this.#output.ended();
     this.#leaveServer();
   }
 }
 
-function isHello({ body }: Message): boolean {
+function isHello({ body }: RequestMessage): boolean {
   return /^(?:hello|ismaster)$/i.test(commandNameOf(body));
 }

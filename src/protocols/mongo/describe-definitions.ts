@@ -4,7 +4,7 @@ import type { BsonDocument } from "../../bson/types.ts";
 import type { BucketOptions, IndexRequest } from "../../engine/documents/documents-api.ts";
 import { fullCollation } from "../../mql/full-collation.ts";
 
-export function describeOptions(options: BucketOptions): BsonDocument {
+export function describeCollectionOptions(options: BucketOptions): BsonDocument {
   const { validator, validationLevel, validationAction, others, collation } = options;
   return documentOf({
     ...Object.fromEntries(others ?? []),

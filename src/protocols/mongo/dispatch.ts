@@ -18,30 +18,30 @@ import { takeUnseenChangeTime } from "../../engine/documents/unseen-changes.ts";
 import { checkAccess, operationsOf, writesAny } from "./access.ts";
 import { admitCall } from "./admit-call.ts";
 import type { MongoClient } from "./client.ts";
-import type { Call, CommandLookup, MongoCommand } from "./command.ts";
-import type { Failure, RepeatableWrite } from "./fail-points.ts";
+import type { CommandCall, CommandLookup, MongoCommand } from "./command.ts";
+import type { InjectedFailure, RetryableWrite } from "./fail-points.ts";
 import type { MongoServer } from "./mongo-server.ts";
 import { Relay, relayOf } from "./relay.ts";
-import { encodeAnswer, withField } from "./request/answer.ts";
-import type { Answer } from "./request/answer.ts";
+import { encodeReply, withField } from "./request/answer.ts";
+import type { CommandReply } from "./request/answer.ts";
 import { collectionOf, CommandArguments } from "./request/arguments.ts";
 import { checkConcerns, writeConcernError } from "./request/concerns.ts";
 import {
-  failureAnswer,
-  isUnexpected,
-  labelsOf,
-  ofChangeStream,
-  ofSnapshot,
+  errorReply,
+  isInternalError,
+  errorLabelsOf,
+  toChangeStreamError,
+  toSnapshotError,
 } from "./request/failure.ts";
-import type { FailurePlace } from "./request/failure.ts";
+import type { ErrorContext } from "./request/failure.ts";
 import { checkDatabaseName } from "./request/names.ts";
 import { checkStableApi } from "./request/stable-api.ts";
 import type { ClientSession } from "./sessions/client-session.ts";
 import { sessionIdOf, transactionNumber } from "./sessions/session-id.ts";
-import type { Message } from "./wire/message.ts";
+import type { RequestMessage } from "./wire/message.ts";
 
 /** An encoded reply, which may have to wait for durability before it is sent. */
-export interface Reply {
+export interface PendingReply {
   readonly document: Buffer;
   /** Resolves when the data that the reply reports is durable. Undefined if it already is. */
   readonly settled: Promise<void> | undefined;
@@ -54,21 +54,21 @@ export interface Reply {
 /** Runs a command. It never throws; errors become error replies. */
 export function dispatch(
   client: MongoClient,
-  message: Message,
+  message: RequestMessage,
   commands: CommandLookup,
-): MaybePromise<Reply> {
-  let place: FailurePlace = {};
-  const fail = (error: unknown): Reply => {
-    if (isUnexpected(error)) client.server.onFault(error, client.lastCommand);
+): MaybePromise<PendingReply> {
+  let place: ErrorContext = {};
+  const fail = (error: unknown): PendingReply => {
+    if (isInternalError(error)) client.server.onFault(error, client.lastCommand);
     return { document: failed(error), settled: client.session.settled(), instead: failed };
   };
   const failed = (error: unknown): Buffer => {
-    return encodeAnswer(failureAnswer(error, place), client.server.time.fields());
+    return encodeReply(errorReply(error, place), client.server.time.fields());
   };
   try {
     const args = new CommandArguments(message);
     const command = commandFor(client, { message, args, commands });
-    place = placeOf(args);
+    place = errorContextOf(args);
     if (client.isRefused) {
       const error = new CronosError("UNAVAILABLE", "This node is changing its role: try again");
       throw resumable(error, args);
@@ -103,32 +103,35 @@ export function startRelay(server: MongoServer, commands: CommandLookup): void {
 
 /** Labels a getMore error as resumable, because the unreachable cursor may be a change stream. */
 function resumable(error: unknown, args: CommandArguments): unknown {
-  return args.name === "getMore" && !args.has("autocommit") ? ofChangeStream(error) : error;
+  return args.name === "getMore" && !args.has("autocommit") ? toChangeStreamError(error) : error;
 }
 
-interface Done {
+interface CommandOutcome {
   readonly document: Buffer;
   /** The context that tracks the command's reads and writes. */
   readonly context: CallContext;
   readonly isCut?: boolean | undefined;
 }
 
-const noPlace: FailurePlace = {};
+const noErrorContext: ErrorContext = {};
 
-function placeOf(args: CommandArguments): FailurePlace {
-  if (!args.has("txnNumber")) return noPlace;
+function errorContextOf(args: CommandArguments): ErrorContext {
+  if (!args.has("txnNumber")) return noErrorContext;
   const isInTransaction = args.value("autocommit") === false;
   const isEnd = args.name === "commitTransaction" || args.name === "abortTransaction";
   return { isInTransaction, isEnd, isRetryable: !isInTransaction };
 }
 
-interface Wanted {
-  readonly message: Message;
+interface CommandRequest {
+  readonly message: RequestMessage;
   readonly args: CommandArguments;
   readonly commands: CommandLookup;
 }
 
-function commandFor(client: MongoClient, { message, args, commands }: Wanted): MongoCommand {
+function commandFor(
+  client: MongoClient,
+  { message, args, commands }: CommandRequest,
+): MongoCommand {
   const { name } = args;
   const command = commands.find(name);
   if (command === undefined) {
@@ -150,29 +153,29 @@ function commandFor(client: MongoClient, { message, args, commands }: Wanted): M
 }
 
 /** A command before its engine context has been chosen. */
-type Asked = Pick<Call, "client" | "args" | "commands">;
+type UnboundCall = Pick<CommandCall, "client" | "args" | "commands">;
 
-function begin(asked: Asked, command: MongoCommand): MaybePromise<Done> {
+function begin(asked: UnboundCall, command: MongoCommand): MaybePromise<CommandOutcome> {
   const { client, args } = asked;
   const { failPoints } = client.server;
   if (failPoints === undefined) return start(asked, command);
   if (failPoints.isTimeOver && args.has("maxTimeMS")) {
     throw mqlError("MaxTimeMSExpired", "operation exceeded time limit");
   }
-  const isRetryable = command.isRetryable === true && placeOf(args).isRetryable === true;
-  const write = isRetryable ? repeatableWrite(asked) : undefined;
+  const isRetryable = command.isRetryable === true && errorContextOf(args).isRetryable === true;
+  const write = isRetryable ? retryableWriteOf(asked) : undefined;
   const failure = failPoints.failureOf(args.name, client.metadata?.app, write);
   return failure === undefined ? start(asked, command) : runFailing(asked, command, failure);
 }
 
-function repeatableWrite({ client, args }: Asked): RepeatableWrite {
+function retryableWriteOf({ client, args }: UnboundCall): RetryableWrite {
   const name = `${sessionIdOf(client, args)} ${transactionNumber(args)}`;
   // An insert counts as one statement, because MongoDB stores its documents together.
   const list = { update: "updates", delete: "deletes" }[args.name];
   return { name, statements: list === undefined ? 1 : args.documents(list).length };
 }
 
-function start(asked: Asked, command: MongoCommand): MaybePromise<Done> {
+function start(asked: UnboundCall, command: MongoCommand): MaybePromise<CommandOutcome> {
   const { client, args } = asked;
   const last = client.session;
   const session = client.sessionFor(args.database);
@@ -180,11 +183,17 @@ function start(asked: Asked, command: MongoCommand): MaybePromise<Done> {
   // sees them.
   const unseen = last === session ? undefined : last?.settled();
   if (unseen !== undefined) {
-    const goOn = (): MaybePromise<Done> => start(asked, command);
+    const goOn = (): MaybePromise<CommandOutcome> => start(asked, command);
     return unseen.then(goOn, goOn);
   }
   const context = command.operations === "login" ? session.context : bind(session, args);
-  const call: Call = { client, args, commands: asked.commands, context, transaction: undefined };
+  const call: CommandCall = {
+    client,
+    args,
+    commands: asked.commands,
+    context,
+    transaction: undefined,
+  };
   const isSnapshot = args.document("readConcern")?.get("level") === "snapshot";
   if (isSnapshot && args.flag("autocommit") !== false) return readSnapshot(call, command);
   if (!args.has("txnNumber")) return perform(call, command);
@@ -199,10 +208,10 @@ function start(asked: Asked, command: MongoCommand): MaybePromise<Done> {
   if (args.flag("autocommit") === false) {
     return runInTransaction({ ...call, transaction }, command, number);
   }
-  return writeOnce(call, command, { session: transaction, number });
+  return runRetryableWrite(call, command, { session: transaction, number });
 }
 
-function readSnapshot(call: Call, command: MongoCommand): MaybePromise<Done> {
+function readSnapshot(call: CommandCall, command: MongoCommand): MaybePromise<CommandOutcome> {
   const { args, client } = call;
   if (command.readsSnapshots !== true) {
     const text = `Command ${args.name} does not support { readConcern: { level: "snapshot" } }`;
@@ -215,7 +224,7 @@ function readSnapshot(call: Call, command: MongoCommand): MaybePromise<Done> {
   const at = args.document("readConcern")?.get("atClusterTime");
   const { snapshots, documents } = client.server;
   const { time: snapshotTime, transaction, begun } = snapshots.use(at, documents);
-  const read = (): MaybePromise<Done> =>
+  const read = (): MaybePromise<CommandOutcome> =>
     transaction.run(() => {
       // This throws if the snapshot was dropped while the command waited.
       snapshots.use(snapshotTime);
@@ -223,10 +232,12 @@ function readSnapshot(call: Call, command: MongoCommand): MaybePromise<Done> {
       return perform({ ...call, context, transaction, snapshotTime }, command);
     });
   const done = begun === undefined ? read() : begun.then(read);
-  return done instanceof Promise ? done.catch((error) => Promise.reject(ofSnapshot(error))) : done;
+  return done instanceof Promise
+    ? done.catch((error) => Promise.reject(toSnapshotError(error)))
+    : done;
 }
 
-interface TransactionCall extends Call {
+interface TransactionCall extends CommandCall {
   readonly transaction: ClientSession;
 }
 
@@ -234,7 +245,7 @@ function runInTransaction(
   call: TransactionCall,
   command: MongoCommand,
   number: bigint,
-): MaybePromise<Done> {
+): MaybePromise<CommandOutcome> {
   const { args, transaction } = call;
   if (command.inTransaction !== true) {
     const text = `Cannot run '${args.name}' in a multi-document transaction.`;
@@ -245,7 +256,7 @@ function runInTransaction(
   const { server } = call.client;
   const isFirst = args.flag("startTransaction") === true;
   const begun = isFirst ? transaction.begin(number, server.documents) : undefined;
-  const next = (): MaybePromise<Done> =>
+  const next = (): MaybePromise<CommandOutcome> =>
     transaction.run(() => {
       transaction.check(number);
       const context = bind(transaction.session, args);
@@ -268,7 +279,7 @@ function runInTransaction(
   return begun === undefined ? next() : begun.then(next);
 }
 
-interface WritePlace {
+interface RetryableWriteId {
   readonly session: ClientSession;
   readonly number: bigint;
 }
@@ -277,7 +288,11 @@ interface WritePlace {
  * Runs a retryable write. Each statement's result is stored with its changes, so a retry returns
  * the stored results and runs only the remaining statements.
  */
-function writeOnce(call: Call, command: MongoCommand, place: WritePlace): MaybePromise<Done> {
+function runRetryableWrite(
+  call: CommandCall,
+  command: MongoCommand,
+  place: RetryableWriteId,
+): MaybePromise<CommandOutcome> {
   const { client, args, commands, context } = call;
   const { session, number } = place;
   if (command.isRetryable !== true) {
@@ -291,7 +306,7 @@ function writeOnce(call: Call, command: MongoCommand, place: WritePlace): MaybeP
   // With a relay, another process may have had the first attempt.
   const mayBeDone = session.beginWrite(number) || client.server.relayLink !== undefined;
   const { writing } = session;
-  if (writing !== undefined) return writing.then(() => writeOnce(call, command, place));
+  if (writing !== undefined) return writing.then(() => runRetryableWrite(call, command, place));
   const once = { session: session.key, number, mayBeDone };
   const onceCall = { client, args, commands, context, transaction: undefined, once };
   const done = perform(onceCall, command);
@@ -299,7 +314,7 @@ function writeOnce(call: Call, command: MongoCommand, place: WritePlace): MaybeP
   return done;
 }
 
-function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
+function perform(call: CommandCall, command: MongoCommand): MaybePromise<CommandOutcome> {
   const { client, args, context, transaction } = call;
   const { server } = client;
   const operations = operationsOf(call, command);
@@ -315,7 +330,7 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
   const admitted = server.clients.pause.holds(writes) ?? (writes ? context.room() : undefined);
   const isWrite = writes || command.endsTransaction === true;
   let begunAt: number | undefined;
-  const run = (): MaybePromise<Answer> => {
+  const run = (): MaybePromise<CommandReply> => {
     // getMore takes its operation time at the end, so that the time is not earlier than the changes
     // it waited for.
     if (command.name !== "getMore") begunAt = server.time.of(isWrite ? "write" : "read");
@@ -331,7 +346,7 @@ function perform(call: Call, command: MongoCommand): MaybePromise<Done> {
     const answer = unmet === undefined ? fields : withField(fields, ["writeConcernError", unmet]);
     const unseenSince = takeUnseenChangeTime(context);
     const at = isWrite ? begunAt : begunAt && Math.min(begunAt, unseenSince);
-    return { document: encodeAnswer(answer, server.time.fields(at)), context };
+    return { document: encodeReply(answer, server.time.fields(at)), context };
   });
 }
 
@@ -348,7 +363,11 @@ function bind(session: Session, { database }: CommandArguments): CallContext {
 }
 
 /** Runs a command with the failure that a fail point injects. */
-async function runFailing(asked: Asked, command: MongoCommand, failure: Failure): Promise<Done> {
+async function runFailing(
+  asked: UnboundCall,
+  command: MongoCommand,
+  failure: InjectedFailure,
+): Promise<CommandOutcome> {
   await failure.delay;
   const { context } = asked.client.session;
   if (failure.closesConnection) return { document: Buffer.alloc(0), context, isCut: true };
@@ -358,10 +377,11 @@ async function runFailing(asked: Asked, command: MongoCommand, failure: Failure)
   const error = failure.writeConcernError;
   if (error === undefined) return done;
   const answer = new Map([...readDocument(done.document), ["writeConcernError", error]]);
-  const place = placeOf(asked.args);
+  const place = errorContextOf(asked.args);
   // In a transaction, write concern errors are labelled only on commit and abort.
   const isWithin = place.isInTransaction === true && place.isEnd !== true;
-  const labels = failure.labels ?? (isWithin ? [] : labelsOf(Number(error.get("code")), place));
+  const labels =
+    failure.labels ?? (isWithin ? [] : errorLabelsOf(Number(error.get("code")), place));
   if (labels.length > 0) answer.set("errorLabels", labels);
   return { ...done, document: encodeDocument(answer) };
 }

@@ -10,27 +10,27 @@ import type {
   IndexRequest,
 } from "../../engine/documents/documents-api.ts";
 import { invalidChoice, mqlError } from "../../mql/mql-error.ts";
-import { Fields } from "./request/fields.ts";
+import { FieldReader } from "./request/fields.ts";
 
 const expiryName = "expireAfterSeconds";
 
 /** MongoDB's bucketMaxSpanSeconds for each time-series granularity. */
 const spans = { seconds: 3600, minutes: 86_400, hours: 2_592_000 } as const;
 
-export interface ExpiringOptions {
+export interface CollectionExpiry {
   /** The options to store with the collection and return to clients. */
   readonly options: BsonDocument;
   /** The hidden TTL index, or undefined if documents do not expire. */
   readonly expiry: IndexRequest | undefined;
 }
 
-export function expiringOptions(args: Fields): ExpiringOptions {
+export function parseCollectionExpiry(args: FieldReader): CollectionExpiry {
   const timeseries = args.document("timeseries");
   const expireAfterSeconds = args.count("expireAfterSeconds");
   let timeField = "_id";
   let shown = timeseries;
   if (timeseries !== undefined) {
-    const fields = Fields.of("create.timeseries", timeseries);
+    const fields = FieldReader.of("create.timeseries", timeseries);
     timeField = fields.text("timeField") ?? fields.missing("timeField");
     shown = withSpan(fields, timeseries);
   } else if (expireAfterSeconds !== undefined && args.value("clusteredIndex") === undefined) {
@@ -47,7 +47,7 @@ export function expiringOptions(args: Fields): ExpiringOptions {
   };
 }
 
-function withSpan(fields: Fields, timeseries: BsonDocument): BsonDocument {
+function withSpan(fields: FieldReader, timeseries: BsonDocument): BsonDocument {
   if (timeseries.has("bucketMaxSpanSeconds")) return timeseries;
   const granularity = fields.text("granularity") ?? "seconds";
   const span = Object.entries(spans).find(([name]) => name === granularity)?.[1];
@@ -64,6 +64,6 @@ export function isTimeseries({ others }: BucketOptions): boolean {
 }
 
 /** Returns whether an index is the collection's hidden TTL index. */
-export function isExpiry({ others }: BucketOptions, { name }: IndexInfo): boolean {
+export function isHiddenTtlIndex({ others }: BucketOptions, { name }: IndexInfo): boolean {
   return name === expiryName && others?.has(expiryName) === true;
 }

@@ -12,8 +12,8 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
-import { ofChangeStream } from "./request/failure.ts";
-import { Fields, numberOf } from "./request/fields.ts";
+import { toChangeStreamError } from "./request/failure.ts";
+import { FieldReader, numberOf } from "./request/fields.ts";
 
 const cursorPoint = "failGetMoreAfterCursorCheckout";
 const writePoint = "onPrimaryTransactionalWrite";
@@ -22,7 +22,7 @@ const names: ReadonlySet<string> = new Set(["failCommand", cursorPoint, writePoi
 const BLOCK_MS_MAX = 600_000;
 
 /** The failure to inject into a command. */
-export interface Failure {
+export interface InjectedFailure {
   /** A delay to await before the command runs or fails. */
   readonly delay: Promise<void> | undefined;
   readonly closesConnection: boolean;
@@ -37,7 +37,7 @@ export interface Failure {
 }
 
 /** A retryable write command. */
-export interface RepeatableWrite {
+export interface RetryableWrite {
   /** An identifier that is the same for all attempts of the write. */
   readonly name: string;
   readonly statements: number;
@@ -47,12 +47,12 @@ interface Point {
   /**
    * The last write, with the number of its statements that were applied and so cannot fail again.
    */
-  passed?: RepeatableWrite;
+  passed?: RetryableWrite;
   /** The number of failures left to inject. */
   times: number;
   /** The number of matching commands to let through before the first failure. */
   skip: number;
-  readonly data: Fields;
+  readonly data: FieldReader;
   readonly commands: ReadonlySet<BsonValue>;
   readonly appName: string | undefined;
   readonly isOfCursors: boolean;
@@ -75,7 +75,7 @@ export class FailPoints {
     this.#points.delete(name);
     if (mode === "off") return;
     const document = data ?? new Map<string, BsonValue>();
-    const fields = Fields.of("configureFailPoint.data", document);
+    const fields = FieldReader.of("configureFailPoint.data", document);
     const counts = isDocument(mode) ? mode : new Map<string, BsonValue>();
     this.#points.set(name, {
       times: numberOf(counts.get("times")) ?? Number.POSITIVE_INFINITY,
@@ -93,8 +93,8 @@ export class FailPoints {
   failureOf(
     command: string,
     appName: string | undefined,
-    write?: RepeatableWrite,
-  ): Failure | undefined {
+    write?: RetryableWrite,
+  ): InjectedFailure | undefined {
     const ofWrites = this.#points.get(writePoint);
     const cut = write && ofWrites && failureOfWrite(ofWrites, write);
     if (cut !== undefined) return cut;
@@ -110,7 +110,11 @@ export class FailPoints {
     return this.#points.has(timePoint);
   }
 
-  #failure(point: Point, command: string, appName: string | undefined): Failure | undefined {
+  #failure(
+    point: Point,
+    command: string,
+    appName: string | undefined,
+  ): InjectedFailure | undefined {
     if (!point.commands.has(command)) return undefined;
     if (point.appName !== undefined && point.appName !== appName) return undefined;
     if (point.skip > 0) {
@@ -125,7 +129,7 @@ export class FailPoints {
     return {
       delay: ms > 0 ? sleep(this.#clock, Math.min(ms, BLOCK_MS_MAX)) : undefined,
       closesConnection: data.flag("closeConnection") === true,
-      error: error !== undefined && isOfCursors ? ofChangeStream(error) : error,
+      error: error !== undefined && isOfCursors ? toChangeStreamError(error) : error,
       writeConcernError: data.document("writeConcernError"),
       labels: data.array("errorLabels"),
     };
@@ -135,7 +139,10 @@ export class FailPoints {
 /**
  * As in MongoDB, the fail point is evaluated once for each statement that has not been applied yet.
  */
-function failureOfWrite(point: Point, { name, statements }: RepeatableWrite): Failure | undefined {
+function failureOfWrite(
+  point: Point,
+  { name, statements }: RetryableWrite,
+): InjectedFailure | undefined {
   const known = point.passed?.name === name ? point.passed.statements : 0;
   const skipped = Math.min(point.skip, statements - known);
   point.skip -= skipped;
@@ -153,7 +160,7 @@ function failureOfWrite(point: Point, { name, statements }: RepeatableWrite): Fa
   };
 }
 
-function errorOf(data: Fields): CronosError | undefined {
+function errorOf(data: FieldReader): CronosError | undefined {
   const code = data.count("errorCode");
   if (code === undefined) return undefined;
   const errorLabels = data.array("errorLabels");

@@ -23,9 +23,9 @@ import { ClientSessions } from "./sessions/client-sessions.ts";
 import type { MongoIsolation } from "./sessions/isolation.ts";
 import { Snapshots } from "./sessions/snapshots.ts";
 import { Topology } from "./topology.ts";
-import { Traffic } from "./traffic.ts";
+import { TrafficCounters } from "./traffic.ts";
 import type { ProcessStatus } from "./traffic.ts";
-import { InputRoom } from "./wire/input-room.ts";
+import { InputMemoryBudget } from "./wire/input-room.ts";
 
 /** The default maximum number of connections. Further connections are closed. */
 const CLIENTS_MAX = 10_000;
@@ -99,8 +99,8 @@ export class MongoServer {
   readonly failPoints: FailPoints | undefined;
   /** The node's replica set state, or undefined on a standalone server. */
   readonly topology: Topology | undefined;
-  readonly inputRoom = new InputRoom();
-  readonly traffic = new Traffic();
+  readonly inputRoom = new InputMemoryBudget();
+  readonly traffic = new TrafficCounters();
   readonly startedAt: number;
   /** Whether the listener is closing, in which case waiting commands reply immediately. */
   isClosing = false;

@@ -4,13 +4,13 @@
  */
 import type { ServiceHandlers, Links, LinkService } from "../../cluster/links.ts";
 import type { ProcessStatus } from "./traffic.ts";
-import type { Message } from "./wire/message.ts";
+import type { RequestMessage } from "./wire/message.ts";
 
 export interface RelayedCommand {
   readonly client: number;
   readonly user: string;
   readonly ends: Readonly<Record<"remoteAddress" | "localAddress" | "reachedAt", string>>;
-  readonly message: Message;
+  readonly message: RequestMessage;
 }
 
 export interface RelayCalls {

@@ -19,15 +19,15 @@ import type { CallContext } from "../../engine/sessions/call-context.ts";
 import { openNamespaceContext } from "../../sharding/documents/documents-host.ts";
 import { isUnlimited } from "./admit-call.ts";
 import { MongoClient } from "./client.ts";
-import type { Call, MongoCommand } from "./command.ts";
-import { ownOperations } from "./commands/operations.ts";
+import type { CommandCall, MongoCommand } from "./command.ts";
+import { localOperations } from "./commands/operations.ts";
 import { processOfCursor } from "./cursors/cursors.ts";
 import type { MongoServer } from "./mongo-server.ts";
 import type { RelayedCommand, RelayLink } from "./relay-link.ts";
 import type { CommandArguments } from "./request/arguments.ts";
 import { collectionOf } from "./request/arguments.ts";
 import { checkDatabaseName } from "./request/names.ts";
-import type { Message } from "./wire/message.ts";
+import type { RequestMessage } from "./wire/message.ts";
 
 const onDocuments: ReadonlySet<string> = new Set(
   "insert find update delete findAndModify count distinct aggregate".split(" "),
@@ -37,8 +37,8 @@ const BULK_MIN = 20;
 const DATABASES_MAX = 1_000;
 const serverStage = /^\$(?:changeStream|\w+Stats|currentOp|list\w+)$/;
 
-type Dispatch = (client: MongoClient, message: Message) => Promise<Buffer>;
-type Asked = Pick<Call, "client" | "args">;
+type Dispatch = (client: MongoClient, message: RequestMessage) => Promise<Buffer>;
+type ClientCommand = Pick<CommandCall, "client" | "args">;
 
 const relays = new WeakMap<MongoServer, Relay>();
 
@@ -50,7 +50,7 @@ export function relayOf(server: MongoServer): Relay | undefined {
 export class Relay {
   readonly #link: RelayLink;
   /** The clients of other processes, by process and id. */
-  readonly #guests = createPerShard(() => new Map<number, MongoClient>());
+  readonly #proxiedClients = createPerShard(() => new Map<number, MongoClient>());
   readonly #contextIn: (database: string) => CallContext;
 
   constructor(server: MongoServer, link: RelayLink, dispatch: Dispatch) {
@@ -61,24 +61,29 @@ export class Relay {
       return openNamespaceContext(server.engine, database);
     });
     link.serve({
-      run: (from, command) => dispatch(this.#guestFor(server, from, command), command.message),
-      cancel: (from, client) => this.#guests[from]?.get(client)?.cancelWait?.("timeout"),
-      interrupt: (from, client) => this.#guests[from]?.get(client)?.interrupt?.(),
+      run: (from, command) =>
+        dispatch(this.#proxiedClientFor(server, from, command), command.message),
+      cancel: (from, client) => this.#proxiedClients[from]?.get(client)?.cancelWait?.("timeout"),
+      interrupt: (from, client) => this.#proxiedClients[from]?.get(client)?.interrupt?.(),
       operations: (_from, withIdle, user) => {
-        return ownOperations(server, { withIdle, user }).map((each) => encodeDocument(each));
+        return localOperations(server, { withIdle, user }).map((each) => encodeDocument(each));
       },
       status: () => server.status,
       close: (from, client) => this.#forget(from, client),
     });
     link.links.onDown((other) => {
-      for (const client of this.#guests[other]?.keys() ?? []) this.#forget(other, client);
+      for (const client of this.#proxiedClients[other]?.keys() ?? []) this.#forget(other, client);
       // Close again, because proxied sessions may have opened cursors or transactions since the
       // listener closed.
       if (link.links.isClosed) server.close();
     });
   }
 
-  pass(asked: Asked, command: MongoCommand, message: Message): Promise<Buffer> | undefined {
+  pass(
+    asked: ClientCommand,
+    command: MongoCommand,
+    message: RequestMessage,
+  ): Promise<Buffer> | undefined {
     if (asked.client.isGuest || command.operations === "login") return undefined;
     const process = this.#processOf(asked, command);
     if (process === this.#link.links.own) return undefined;
@@ -86,7 +91,7 @@ export class Relay {
     return this.#send(process, asked, message);
   }
 
-  #processOf({ client, args }: Asked, { name }: MongoCommand): number {
+  #processOf({ client, args }: ClientCommand, { name }: MongoCommand): number {
     const { links } = this.#link;
     if (args.has("autocommit")) return META_SHARD;
     const named = namedProcess(name, args);
@@ -105,7 +110,11 @@ export class Relay {
     return count >= BULK_MIN && other === undefined ? shard : links.own;
   }
 
-  async #send(process: number, { client, args }: Asked, message: Message): Promise<Buffer> {
+  async #send(
+    process: number,
+    { client, args }: ClientCommand,
+    message: RequestMessage,
+  ): Promise<Buffer> {
     const { links, service } = this.#link;
     const { id, account, server } = client;
     const { remoteAddress, localAddress, reachedAt } = client.connection;
@@ -127,8 +136,8 @@ export class Relay {
       .finally(() => (client.cancelWait = undefined));
   }
 
-  #guestFor(server: MongoServer, from: number, command: RelayedCommand): MongoClient {
-    const guest = getOrCreate(must(this.#guests[from]), command.client, () => {
+  #proxiedClientFor(server: MongoServer, from: number, command: RelayedCommand): MongoClient {
+    const guest = getOrCreate(must(this.#proxiedClients[from]), command.client, () => {
       const unused = { isWaiting: true, destroy: () => {}, closeSoon: () => {} };
       return new MongoClient(server, { ...command.ends, ...unused });
     });
@@ -140,15 +149,15 @@ export class Relay {
   }
 
   #forget(from: number, client: number): void {
-    this.#guests[from]?.get(client)?.reset();
-    this.#guests[from]?.delete(client);
+    this.#proxiedClients[from]?.get(client)?.reset();
+    this.#proxiedClients[from]?.delete(client);
   }
 }
 
 /**
  * Counts the connection against the limits. The process that runs the command counts the request.
  */
-function admitConnection({ client: { account, slot, server }, args }: Asked): void {
+function admitConnection({ client: { account, slot, server }, args }: ClientCommand): void {
   const { limits } = server.engine;
   if (limits?.isOn) limits.admit({ account, namespaces: [args.database], amounts: {}, slot });
 }

@@ -9,7 +9,7 @@ import type { ClusterView } from "../../cluster/cluster-view.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 
-const LOOK_MS = 50;
+const POLL_MS = 50;
 /**
  * The longest time that a hello waits. After an error such as NotWritablePrimary, a driver avoids
  * the server until its pending hello is answered, and such an error does not always come with a
@@ -92,7 +92,7 @@ export class Topology {
       timer.cancel();
       if (this.#waiting.delete(end)) done();
     };
-    const ms = isCurrent ? Math.max(LOOK_MS, Math.min(waitMs, WAIT_MS_MAX)) : 0;
+    const ms = isCurrent ? Math.max(POLL_MS, Math.min(waitMs, WAIT_MS_MAX)) : 0;
     const timer = this.#parts.clock.after(ms, end);
     this.#waiting.set(end, counter);
     this.#watch();
@@ -102,7 +102,7 @@ export class Topology {
   #watch(): void {
     if (this.#isWatching || this.#waiting.size === 0) return;
     this.#isWatching = true;
-    this.#parts.clock.after(LOOK_MS, () => {
+    this.#parts.clock.after(POLL_MS, () => {
       this.#isWatching = false;
       const { counter } = this.version;
       for (const [end, known] of this.#waiting) if (known !== counter) end();

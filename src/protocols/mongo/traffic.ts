@@ -1,7 +1,7 @@
 /** Counts the listener's operations and network traffic for serverStatus, which mongostat reads. */
 import type { BsonDocument } from "../../bson/types.ts";
 
-export class Traffic {
+export class TrafficCounters {
   /** The operation counters. As in MongoDB, each statement of a write counts separately. */
   readonly operations = { insert: 0, query: 0, update: 0, delete: 0, getmore: 0, command: 0 };
   readonly network = { bytesIn: 0, bytesOut: 0, numRequests: 0 };
@@ -17,7 +17,7 @@ export class Traffic {
 }
 
 /** The statistics of one process, which serverStatus sums over all processes. */
-export type ProcessStatus = Pick<Traffic, "operations" | "network"> & {
+export type ProcessStatus = Pick<TrafficCounters, "operations" | "network"> & {
   readonly open: Readonly<Record<"connections" | "available" | "cursors" | "memoryBytes", number>>;
 };
 

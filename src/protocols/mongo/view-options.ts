@@ -4,12 +4,12 @@ import type { BucketInfo } from "../../engine/documents/documents-api.ts";
 import { viewDefinitionOf } from "../../engine/documents/view-definition.ts";
 import { documentOperations } from "../../engine/operations/document-operations.ts";
 import { mqlError } from "../../mql/mql-error.ts";
-import { placeOf } from "./access.ts";
-import type { Call, OperationCall } from "./command.ts";
-import type { Fields } from "./request/fields.ts";
+import { commandScope } from "./access.ts";
+import type { CommandCall, OperationCall } from "./command.ts";
+import type { FieldReader } from "./request/fields.ts";
 
 /** Returns the view's definition, or undefined if the command creates an ordinary collection. */
-export function viewOptions(args: Fields): BsonDocument | undefined {
+export function viewOptions(args: FieldReader): BsonDocument | undefined {
   const viewOn = args.text("viewOn");
   const pipeline = args.array("pipeline");
   if (viewOn === undefined) {
@@ -24,10 +24,10 @@ export function viewOptions(args: Fields): BsonDocument | undefined {
   ]);
 }
 
-export function createOperations(call: Call): readonly OperationCall[] {
+export function operationsOfCreate(call: CommandCall): readonly OperationCall[] {
   const args = [call.args.value("pipeline"), call.args.value("viewOn")];
   const operation = documentOperations[typeof args[1] === "string" ? "createView" : "create"];
-  return [{ ...placeOf(call), operation, args }];
+  return [{ ...commandScope(call), operation, args }];
 }
 
 export function isViewInfo({ options }: BucketInfo): boolean {

@@ -6,7 +6,7 @@ import { parseListenAddress } from "./listen-address.ts";
 import { parseOrigins } from "./origins.ts";
 import { parsePrefix } from "./path-prefix.ts";
 import { flag, oneOf, parsed, path } from "./setting-checks.ts";
-import { mongoIsolations } from "../../protocols/mongo/sessions/isolation.ts";
+import { mongoIsolationLevels } from "../../protocols/mongo/sessions/isolation.ts";
 import type { Setting } from "./setting.ts";
 
 const address = parsed(parseListenAddress, "host:port, :port (loopback) or off");
@@ -98,7 +98,7 @@ export const listenerSettings = {
     help:
       "Isolation of transactions on MongoDB's port: serializable, or snapshot, where only writes " +
       "conflict and other writers wait, as in MongoDB",
-    check: oneOf(mongoIsolations),
+    check: oneOf(mongoIsolationLevels),
   },
   "mongo-fail-points": {
     form: "",

@@ -1,5 +1,5 @@
 /** Implements the `reload` command, which makes the server reload its settings. */
-import type { Reloaded } from "../../../protocols/http/server-control.ts";
+import type { ReloadResult } from "../../../protocols/http/server-control.ts";
 import { printOutcome } from "../columns.ts";
 import { Refusal } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
@@ -7,7 +7,7 @@ import { safeLine } from "../safe-text.ts";
 import type { Run } from "../session.ts";
 
 export async function reload(run: Run): Promise<void> {
-  const answer = await run.post<Reloaded>(apiPath`reload`).catch((error: unknown) => {
+  const answer = await run.post<ReloadResult>(apiPath`reload`).catch((error: unknown) => {
     // Status 400 means that the server's configuration is invalid, so do not report it as a usage
     // error.
     if (!(error instanceof Refusal && error.status === 400)) throw error;

@@ -5,11 +5,16 @@ import type { FastifyInstance, FastifyRequest } from "fastify";
 import { RealDisk } from "../../../ports/real-disk.ts";
 import type { LeaderRoute } from "../../leader-route.ts";
 import type { InfluxRoute } from "../influx/influx-route.ts";
-import { isChanging } from "../route.ts";
-import type { Browser, HttpBackend, Route } from "../route.ts";
+import { isWriteRoute } from "../route.ts";
+import type { BrowserInfo, HttpBackend, Route } from "../route.ts";
 import { serveConsole } from "./console-files.ts";
-import { firstOf } from "./page-site.ts";
-import { isConsoleReadOnly, receiveVisits, refuseChange, visitOf } from "./visits.ts";
+import { firstForwardedValue } from "./page-site.ts";
+import {
+  isConsoleReadOnly,
+  checkBrowserRequests,
+  rejectIfReadOnly,
+  browserContextOf,
+} from "./visits.ts";
 import type { WebSettings } from "./web-settings.ts";
 
 /** The HTTP listener's options that browser support needs. */
@@ -27,22 +32,25 @@ export function serveBrowsers(server: FastifyInstance, options: BrowserOptions):
   const { users, clock, seriesAccess: series } = backend;
   const guarded = (influx?.routes ?? []).filter(({ isOpen }) => isOpen !== true);
   const seriesPaths = new Set(guarded.map(({ path }) => path.replaceAll(/\{(\w+)\}/g, ":$1")));
-  receiveVisits(server, { web, users, series, seriesPaths, corsOrigins, clock, leader });
+  checkBrowserRequests(server, { web, users, series, seriesPaths, corsOrigins, clock, leader });
   if (web !== undefined) serveConsole(server, web, new RealDisk());
 }
 
 /** Throws PERMISSION_DENIED if a read-only browser request calls a route that writes. */
-export function checkVisit(route: Route, request: FastifyRequest): void {
-  const visit = visitOf(request);
+export function checkBrowserWrite(route: Route, request: FastifyRequest): void {
+  const visit = browserContextOf(request);
   if (visit === undefined) return;
   // Joining a group counts as a write, because the new member takes events from other members.
   const joins = route.name === "subscribe" && Object.hasOwn(request.query as object, "group");
-  if (joins || isChanging(route)) refuseChange(visit);
+  if (joins || isWriteRoute(route)) rejectIfReadOnly(visit);
 }
 
-export function browserOf(request: FastifyRequest, { routes, web }: BrowserOptions): Browser {
+export function browserInfoOf(
+  request: FastifyRequest,
+  { routes, web }: BrowserOptions,
+): BrowserInfo {
   const { headers, socket } = request;
-  const visit = visitOf(request);
+  const visit = browserContextOf(request);
   const isOfOtherSite = visit?.site === "other";
   const isPage = (visit !== undefined && !isOfOtherSite) || request.method === "POST";
   return {
@@ -56,5 +64,7 @@ export function browserOf(request: FastifyRequest, { routes, web }: BrowserOptio
 }
 
 function isSecure(socket: unknown, headers: IncomingHttpHeaders): boolean {
-  return socket instanceof TLSSocket || firstOf(headers["x-forwarded-proto"]) === "https";
+  return (
+    socket instanceof TLSSocket || firstForwardedValue(headers["x-forwarded-proto"]) === "https"
+  );
 }

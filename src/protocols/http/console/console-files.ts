@@ -25,7 +25,7 @@ const pageHeaders = {
 };
 
 const immutable = "public, max-age=31536000, immutable";
-const kinds: ReadonlyMap<string, readonly [type: string, caching: string]> = new Map([
+const fileTypes: ReadonlyMap<string, readonly [type: string, caching: string]> = new Map([
   [".html", ["text/html; charset=utf-8", "no-cache"]],
   [".txt", ["text/plain; charset=utf-8", "no-cache"]],
   [".js", ["text/javascript; charset=utf-8", immutable]],
@@ -64,23 +64,24 @@ export function serveConsole(server: FastifyInstance, web: WebSettings, disk: Di
   get("/console/:name", async (request, reply) => {
     const { name } = request.params as { readonly name: string };
     const file = /^[\w-]*$/.test(name) ? "index.html" : name;
-    if (!/^\w[\w.-]{0,200}$/.test(file) || !kinds.has(extname(file))) return reply.callNotFound();
+    if (!/^\w[\w.-]{0,200}$/.test(file) || !fileTypes.has(extname(file)))
+      return reply.callNotFound();
     if (web.folder === undefined) return reply.callNotFound();
     return sendFile({ disk, path: join(web.folder, file) }, request, reply);
   });
 }
 
-interface Place {
+interface FileLocation {
   readonly disk: Disk;
   readonly path: string;
 }
 
 async function sendFile(
-  { disk, path }: Place,
+  { disk, path }: FileLocation,
   { headers, url }: FastifyRequest,
   reply: FastifyReply,
 ): Promise<FastifyReply> {
-  const [type, caching] = kinds.get(extname(path)) ?? [];
+  const [type, caching] = fileTypes.get(extname(path)) ?? [];
   for (const [encoding, ending] of encodings) {
     if (ending !== "" && !acceptsEncoding(headers, encoding)) continue;
     const bytes = await contentOf({ disk, path: path + ending });
@@ -96,7 +97,7 @@ async function sendFile(
 }
 
 /** Returns the file's content, or undefined if the file does not exist. */
-async function contentOf({ disk, path }: Place): Promise<Buffer | undefined> {
+async function contentOf({ disk, path }: FileLocation): Promise<Buffer | undefined> {
   if (!(await disk.exists(path))) return undefined;
   return readWholeFile(disk, path);
 }

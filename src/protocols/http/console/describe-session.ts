@@ -11,11 +11,11 @@ import type { Account } from "../../../engine/auth/users.ts";
 import type { HttpBackend, Route } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
-import { allowedOperations, seriesLevels } from "./route-needs.ts";
-import type { SeriesLevel } from "./route-needs.ts";
+import { allowedOperations, seriesAccessLevels } from "./route-needs.ts";
+import type { SeriesAccessLevel } from "./route-needs.ts";
 
 const NAMESPACES_MAX = 200;
-const NAMESPACES_LOOKED_AT_MAX = 10_000;
+const NAMESPACES_SCANNED_MAX = 10_000;
 
 export const Session = object(
   {
@@ -41,12 +41,12 @@ export const Session = object(
       description:
         "Commands that /api/v1/command allows, in lower case, such as get or acl|setuser",
     }),
-    series: oneOf(seriesLevels, { description: "The highest privilege in any database" }),
+    series: oneOf(seriesAccessLevels, { description: "The highest privilege in any database" }),
   },
   { title: "Session" },
 );
 
-export interface Visitor {
+export interface SessionUser {
   /** The user's account, or undefined if a login is required. */
   readonly account: Account | undefined;
   readonly namespace?: string | undefined;
@@ -55,7 +55,7 @@ export interface Visitor {
 }
 
 export async function describeSession(
-  { account: own, namespace = homeNamespace(own?.access), expiresAt, isReadOnly }: Visitor,
+  { account: own, namespace = homeNamespace(own?.access), expiresAt, isReadOnly }: SessionUser,
   backend: HttpBackend,
   routes: readonly Route[],
 ): Promise<ValueOf<typeof Session>> {
@@ -78,11 +78,14 @@ export async function describeSession(
     namespaces: own === undefined ? [] : usableNamespaces(own, backend),
     may: allowedOperations(asker, routes),
     commands,
-    series: isReadOnly && series !== "none" ? readingOf(own) : series,
+    series: isReadOnly && series !== "none" ? readOnlySeriesLevel(own) : series,
   };
 }
 
-function seriesLevel(account: Account | undefined, { seriesAccess }: HttpBackend): SeriesLevel {
+function seriesLevel(
+  account: Account | undefined,
+  { seriesAccess }: HttpBackend,
+): SeriesAccessLevel {
   const principal = account && seriesAccess?.principalOf(account);
   if (principal === undefined) return "none";
   if (principal.isAdmin) return "admin";
@@ -94,7 +97,7 @@ function seriesLevel(account: Account | undefined, { seriesAccess }: HttpBackend
 /**
  * Returns the user's time-series level in read-only mode, which is "none" for a write-only user.
  */
-function readingOf(account: Account | undefined): SeriesLevel {
+function readOnlySeriesLevel(account: Account | undefined): SeriesAccessLevel {
   const granted = grantsOf(account);
   const reads = granted.includes("READ") || granted.includes("ALL PRIVILEGES");
   const { isAdministrator = false, state } = account?.access ?? {};
@@ -111,7 +114,7 @@ function usableNamespaces({ access }: Account, { namespaces }: HttpBackend): rea
   const usable = new Set(access.mayEnter(toBinaryString(home)) ? [home] : []);
   let looked = 0;
   for (const name of namespaces?.() ?? []) {
-    if (usable.size === NAMESPACES_MAX || ++looked > NAMESPACES_LOOKED_AT_MAX) break;
+    if (usable.size === NAMESPACES_MAX || ++looked > NAMESPACES_SCANNED_MAX) break;
     if (access.mayEnter(toBinaryString(name))) usable.add(name);
   }
   return [...usable].sort();

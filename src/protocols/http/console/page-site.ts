@@ -13,33 +13,36 @@ import type { IncomingHttpHeaders } from "node:http";
  * The site that a request comes from. It is "unknown" for clients that are not browsers, and for
  * GET requests from any page over plain HTTP.
  */
-export type Site = "own" | "other" | "unknown";
+export type RequestSite = "own" | "other" | "unknown";
 
 export function isFromConsole(headers: IncomingHttpHeaders): boolean {
   return headers["cronos-console"] !== undefined;
 }
 
-export function siteOf(headers: IncomingHttpHeaders, corsOrigins: readonly string[]): Site {
+export function requestSiteOf(
+  headers: IncomingHttpHeaders,
+  corsOrigins: readonly string[],
+): RequestSite {
   const { "sec-fetch-site": told, origin, referer } = headers;
   // The value "none" means that the user typed the URL.
   if (told !== undefined) return told === "same-origin" || told === "none" ? "own" : "other";
   if (origin === undefined) {
-    return isFromConsole(headers) || isAtHost(referer, headers) ? "own" : "unknown";
+    return isFromConsole(headers) || matchesRequestHost(referer, headers) ? "own" : "unknown";
   }
-  if (isAtHost(origin, headers)) return "own";
+  if (matchesRequestHost(origin, headers)) return "own";
   return isFromConsole(headers) && !corsOrigins.includes(origin) ? "own" : "other";
 }
 
 /** Whether a URL has the host and port that the request was sent to. */
-export function isAtHost(url: string | undefined, headers: IncomingHttpHeaders): boolean {
+export function matchesRequestHost(url: string | undefined, headers: IncomingHttpHeaders): boolean {
   if (url === undefined || !URL.canParse(url)) return false;
   const { host } = new URL(url);
-  return host === headers.host || host === firstOf(headers["x-forwarded-host"]);
+  return host === headers.host || host === firstForwardedValue(headers["x-forwarded-host"]);
 }
 
 /**
  * Returns the first value of an X-Forwarded header, which the proxy nearest to the browser added.
  */
-export function firstOf(header: string | readonly string[] | undefined): string {
+export function firstForwardedValue(header: string | readonly string[] | undefined): string {
   return (String(header ?? "").split(",", 1)[0] ?? "").trim().toLowerCase();
 }

@@ -24,48 +24,48 @@ import type { Operation } from "../../../engine/operations/operation.ts";
 import { maySeePayloads } from "../../../engine/operations/payload-rights.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { operationOfTaskAction } from "../../../engine/monitor/bulk-task.ts";
-import { isChanging } from "../route.ts";
+import { isWriteRoute } from "../route.ts";
 import type { Route } from "../route.ts";
-import { exampleWorkflowTopics, workflowNeeds } from "../workflows/workflow-needs.ts";
+import { exampleWorkflowTopics, workflowPermissions } from "../workflows/workflow-needs.ts";
 import type { WorkflowAction } from "../workflows/workflow-needs.ts";
 
-export const seriesLevels = ["none", "read", "write", "admin"] as const;
-export type SeriesLevel = (typeof seriesLevels)[number];
+export const seriesAccessLevels = ["none", "read", "write", "admin"] as const;
+export type SeriesAccessLevel = (typeof seriesAccessLevels)[number];
 
-export interface Asker {
+export interface PermissionSubject {
   /** The user's account, or undefined if nobody is logged in. */
   readonly account: Account | undefined;
   readonly namespace: string;
-  readonly series: SeriesLevel;
+  readonly series: SeriesAccessLevel;
   /** Whether the account is a time-series user, with or without grants. */
   readonly isKnownToSeries: boolean;
   readonly hasCommands: boolean;
   readonly isReadOnly: boolean;
 }
 
-interface Trial extends Asker {
+interface PermissionProbe extends PermissionSubject {
   /** The example topic, bucket or key name to check the permissions for. */
   readonly name: string;
   readonly allows: (...requests: readonly AccessRequest[]) => boolean;
 }
 
-type Need = (trial: Trial) => boolean;
+type Requirement = (trial: PermissionProbe) => boolean;
 
-const nothing: Need = () => true;
+const nothing: Requirement = () => true;
 const all =
-  (...needs: readonly Need[]): Need =>
+  (...needs: readonly Requirement[]): Requirement =>
   (trial) =>
     needs.every((need) => need(trial));
 const any =
-  (...needs: readonly Need[]): Need =>
+  (...needs: readonly Requirement[]): Requirement =>
   (trial) =>
     needs.some((need) => need(trial));
 const admin =
-  (command: string): Need =>
+  (command: string): Requirement =>
   ({ allows }) =>
     allows(adminRequest(command));
-const figures: Need = ({ allows, namespace }) => allows(statisticsRequest(namespace));
-const consuming: Need = ({ allows, name, namespace }) => {
+const statistics: Requirement = ({ allows, namespace }) => allows(statisticsRequest(namespace));
+const consuming: Requirement = ({ allows, name, namespace }) => {
   return allows(...consumerAccessRequests(name, namespace));
 };
 
@@ -73,7 +73,7 @@ const consuming: Need = ({ allows, name, namespace }) => {
  * Requires permission for an operation on the example bucket or delivery, or on the whole
  * namespace.
  */
-function listed(operation: Operation, isNamed = false): Need {
+function onOperation(operation: Operation, isNamed = false): Requirement {
   const isOnDelivery =
     operation.isUnlimited === true || operation === eventOperations.reportProgress;
   return ({ allows, name, namespace }) => {
@@ -84,7 +84,7 @@ function listed(operation: Operation, isNamed = false): Need {
   };
 }
 
-function onTopic(operation: Operation): Need {
+function onTopic(operation: Operation): Requirement {
   return ({ allows, name, namespace }) => {
     return allows(...topicAccessRequests(operation, namespace, [toBinaryString(name)]));
   };
@@ -94,28 +94,29 @@ function onTopic(operation: Operation): Need {
  * Returns the requirement of a route that maps to one operation. List routes require no topic: they
  * return the topics that the user may read, possibly none.
  */
-function needOf({ path }: Route, operation: Operation): Need {
+function requirementOf({ path }: Route, operation: Operation): Requirement {
   const takesTopic = "topics" in operation && operation.topics !== noTopics;
   const isOnTopic = takesTopic && (path.includes("{topic}") || operation.writes([]));
-  return isOnTopic ? onTopic(operation) : listed(operation, path.includes("{bucket}"));
+  return isOnTopic ? onTopic(operation) : onOperation(operation, path.includes("{bucket}"));
 }
 
-function binding(isUpdate: boolean): Need {
+function binding(isUpdate: boolean): Requirement {
   return ({ allows, name, namespace }) => {
     const places = { topic: { namespace, name }, target: { namespace, bucket: name }, isUpdate };
     return allows(...bindingAccessRequests(places));
   };
 }
 
-function onWorkflow(action: WorkflowAction): Need {
+function onWorkflow(action: WorkflowAction): Requirement {
   return ({ allows, account, namespace }) => {
     const topics = account === undefined ? [] : exampleWorkflowTopics(account.access);
-    return topics.some((topic) => allows(...workflowNeeds(action, topic, namespace)));
+    return topics.some((topic) => allows(...workflowPermissions(action, topic, namespace)));
   };
 }
 
-const listing: Need = ({ allows, namespace }) => allows(listKeysRequest(namespace));
-const deleting: Need = ({ allows, name, namespace }) => allows(deleteKeysRequest(name, namespace));
+const listing: Requirement = ({ allows, namespace }) => allows(listKeysRequest(namespace));
+const deleting: Requirement = ({ allows, name, namespace }) =>
+  allows(deleteKeysRequest(name, namespace));
 
 const tasks = [
   ...Object.entries(operationOfTaskAction).map(([action, operation]) => {
@@ -137,11 +138,11 @@ const payloads = any(
 /**
  * The requirements of routes that do not map to one operation. Route names are separated by spaces.
  */
-const table: readonly (readonly [names: string, need: Need])[] = [
+const table: readonly (readonly [names: string, need: Requirement])[] = [
   ["getSession createSession deleteSession getOpenApi", nothing],
   ["getHealth getLiveness getReadiness getMetrics", nothing],
   ["payloads", payloads],
-  ["listTasks getTask listJobs getJob", any(listed(eventOperations.replay), listing)],
+  ["listTasks getTask listJobs getJob", any(onOperation(eventOperations.replay), listing)],
   ["listKeys", listing],
   ["listQueries", ({ isKnownToSeries }) => isKnownToSeries],
   ["putWebhook", all(onTopic(eventOperations.createGroup), consuming)],
@@ -156,10 +157,10 @@ const table: readonly (readonly [names: string, need: Need])[] = [
   ["cancelWorkflowRun", onWorkflow("cancel")],
   ["retryWorkflowRun", onWorkflow("retry")],
   ["runCommand", ({ hasCommands }) => hasCommands],
-  ["deleteBinding", listed(documentOperations.put, true)],
+  ["deleteBinding", onOperation(documentOperations.put, true)],
   ["putBinding", any(binding(false), binding(true))],
   ["createSeriesKey listSeriesKeys revokeSeriesKey", ({ series }) => series === "admin"],
-  ["getStats getCluster getClusterBrokers", figures],
+  ["getStats getCluster getClusterBrokers", statistics],
   ["verifyReplicas", admin("failover")],
   ["divideBucket", admin("failover")],
   ["transferLeadership addShards drainShards moveShards rebalanceShards", admin("failover")],
@@ -170,7 +171,7 @@ const table: readonly (readonly [names: string, need: Need])[] = [
   ["listLimits", ({ allows }) => allows()],
 ];
 
-export const routeNeeds: ReadonlyMap<string, Need> = new Map(
+export const routeRequirements: ReadonlyMap<string, Requirement> = new Map(
   table.flatMap(([names, need]) => names.split(" ").map((name) => [name, need] as const)),
 );
 
@@ -178,18 +179,21 @@ export const routeNeeds: ReadonlyMap<string, Need> = new Map(
  * Returns the names of the routes and sub-actions (such as startTask:cancel) that the user may call
  * for at least one topic or bucket.
  */
-export function allowedOperations(asker: Asker, routes: readonly Route[]): readonly string[] {
+export function allowedOperations(
+  asker: PermissionSubject,
+  routes: readonly Route[],
+): readonly string[] {
   const { account, isReadOnly } = asker;
   const allows = (...requests: readonly AccessRequest[]): boolean => {
     return account !== undefined && requests.every((each) => !account.access.denial(each));
   };
   const examples = account === undefined ? [""] : samplePermittedNames(account.access);
   const names = examples.map((name) => Buffer.from(name, "latin1").toString("utf8"));
-  const refused = new Set(isReadOnly ? routes.filter(isChanging).map(({ name }) => name) : []);
-  const own = routes.flatMap((each): (readonly [string, Need])[] => {
-    return each.operation === undefined ? [] : [[each.name, needOf(each, each.operation)]];
+  const refused = new Set(isReadOnly ? routes.filter(isWriteRoute).map(({ name }) => name) : []);
+  const own = routes.flatMap((each): (readonly [string, Requirement])[] => {
+    return each.operation === undefined ? [] : [[each.name, requirementOf(each, each.operation)]];
   });
-  return [...routeNeeds, ...own].flatMap(([operation, need]) => {
+  return [...routeRequirements, ...own].flatMap(([operation, need]) => {
     if (refused.has(operation)) return [];
     return names.some((name) => need({ ...asker, name, allows })) ? [operation] : [];
   });

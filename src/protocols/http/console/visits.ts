@@ -6,8 +6,8 @@
  *   2. A session cookie authenticates its user only if the page has the server's origin.
  *   3. The request is classified as read-only or read-write.
  *
- * The result is a `Visit`. Requests from other clients have none, and cost only a few header
- * lookups.
+ * The result is a `BrowserContext`. Requests from other clients have none, and cost only a few
+ * header lookups.
  */
 import type { IncomingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyReply, FastifyRequest } from "fastify";
@@ -21,14 +21,14 @@ import type { Users } from "../../../engine/auth/users.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
 import type { LeaderRoute } from "../../leader-route.ts";
-import { isAllowed, otherSiteError } from "../cross-origin.ts";
-import { isAtHost, isFromConsole, siteOf } from "./page-site.ts";
-import type { Site } from "./page-site.ts";
+import { isOriginAllowed, crossSiteError } from "../cross-origin.ts";
+import { matchesRequestHost, isFromConsole, requestSiteOf } from "./page-site.ts";
+import type { RequestSite } from "./page-site.ts";
 import { sessionCookies } from "./session-cookie.ts";
 import type { WebSettings } from "./web-settings.ts";
 
 /** The interval at which an open stream checks that its session is still valid. */
-const LOOK_MS = 1_000;
+const SESSION_CHECK_MS = 1_000;
 /** The interval at which a follower polls for a login that has not been replicated yet. */
 const LOGIN_WAIT_MS = 50;
 const LOGIN_WAITS_MAX = 10;
@@ -42,8 +42,8 @@ const usualHost = /^(?:localhost|127\.0\.0\.1):\d+$/;
  */
 export const readOnlyHeader = "cronos-read-only";
 
-export interface Visit {
-  readonly site: Site;
+export interface BrowserContext {
+  readonly site: RequestSite;
   readonly login: Login | undefined;
   /** The reason why the request may not write, or undefined if it may. */
   readonly readOnly: string | undefined;
@@ -51,7 +51,7 @@ export interface Visit {
   readonly isStranger: boolean;
 }
 
-export interface VisitParts {
+export interface BrowserCheckParts {
   readonly web: WebSettings | undefined;
   readonly users: Users | undefined;
   readonly series: Pick<SeriesAccess, "isProtected"> | undefined;
@@ -62,64 +62,65 @@ export interface VisitParts {
   readonly leader: LeaderRoute | undefined;
 }
 
-const visits = new WeakMap<FastifyRequest, Visit>();
+const contexts = new WeakMap<FastifyRequest, BrowserContext>();
 
 /**
  * Returns the result of the browser checks, or undefined if the request does not appear to come
  * from a browser.
  */
-export function visitOf(request: FastifyRequest): Visit | undefined {
-  return visits.get(request);
+export function browserContextOf(request: FastifyRequest): BrowserContext | undefined {
+  return contexts.get(request);
 }
 
-export function receiveVisits(server: FastifyInstance, parts: VisitParts): void {
+export function checkBrowserRequests(server: FastifyInstance, parts: BrowserCheckParts): void {
   server.addHook("onRequest", (request, reply, done) => {
     const { headers } = request;
     reply.header("x-content-type-options", "nosniff");
     const isSeries = parts.seriesPaths.has(request.routeOptions.url ?? "");
     const isWelcome = isProtected(parts, isSeries) || isOwnHost(headers.host, parts.web);
     if (!isWelcome) return done(hostError(headers.host));
-    const site = siteOf(headers, parts.corsOrigins());
+    const site = requestSiteOf(headers, parts.corsOrigins());
     if (site === "unknown" && headers.cookie === undefined) return done();
     receive({ request, reply, site, isSeries }, parts).then(() => done(), done);
   });
 }
 
-interface Arrival {
+interface IncomingRequest {
   readonly request: FastifyRequest;
   readonly reply: FastifyReply;
-  readonly site: Site;
+  readonly site: RequestSite;
   readonly isSeries: boolean;
 }
 
-async function receive(arrival: Arrival, parts: VisitParts): Promise<void> {
+async function receive(arrival: IncomingRequest, parts: BrowserCheckParts): Promise<void> {
   const { request, reply, isSeries } = arrival;
   const { headers } = request;
   const found = await findLogin(headers, parts);
   const site = found === undefined ? arrival.site : siteOfSession(arrival, found);
   const login = site === "other" ? undefined : found;
   if (site === "unknown" && login === undefined) return;
-  const isForeign = site === "other" && !isAllowed(headers.origin ?? "null", parts.corsOrigins());
+  const isForeign =
+    site === "other" && !isOriginAllowed(headers.origin ?? "null", parts.corsOrigins());
   // If time series require a password, pages of any site may use them, as in InfluxDB.
   const isStranger = isForeign && isSeries && parts.series?.isProtected !== true;
-  const readOnly = isForeign && !isSeries ? otherSiteError(headers).message : undefined;
-  visits.set(request, {
+  const readOnly = isForeign && !isSeries ? crossSiteError(headers).message : undefined;
+  contexts.set(request, {
     site,
     login,
     isStranger,
     readOnly: site === "other" ? readOnly : whyReadOnly(request, site, parts),
   });
-  if (isStranger) throw otherSiteError(headers);
+  if (isStranger) throw crossSiteError(headers);
   if (login === undefined) return;
   headers.authorization = loginHeader(login.token);
-  endWith(login, reply, parts);
+  abortWhenSessionEnds(login, reply, parts);
 }
 
 /**
  * Determines the request's site from the origin recorded at login, which stays correct when a proxy
  * rewrites Host.
  */
-function siteOfSession({ request: { headers }, site }: Arrival, login: Login): Site {
+function siteOfSession({ request: { headers }, site }: IncomingRequest, login: Login): RequestSite {
   const { origin, referer } = headers;
   if (headers["sec-fetch-site"] !== undefined) return site;
   if (origin === undefined) {
@@ -127,13 +128,13 @@ function siteOfSession({ request: { headers }, site }: Arrival, login: Login): S
   }
   // A browser sends "null" when it withholds the origin.
   if (origin === "null") return site;
-  return origin === login.origin || isAtHost(origin, headers) ? "own" : "other";
+  return origin === login.origin || matchesRequestHost(origin, headers) ? "own" : "other";
 }
 
 function whyReadOnly(
   { method, headers }: FastifyRequest,
-  site: Site,
-  { web }: VisitParts,
+  site: RequestSite,
+  { web }: BrowserCheckParts,
 ): string | undefined {
   if (isConsoleReadOnly(headers, web)) {
     return "Web pages may only read: the server runs with --console read-only";
@@ -153,7 +154,7 @@ export function isConsoleReadOnly(
 
 async function findLogin(
   headers: IncomingHttpHeaders,
-  { users, leader, clock }: VisitParts,
+  { users, leader, clock }: BrowserCheckParts,
 ): Promise<Login | undefined> {
   // Authorization takes precedence over the cookie, except for the console, where the header may
   // hold credentials that the browser cached or that are meant for a proxy.
@@ -174,17 +175,21 @@ async function findLogin(
 }
 
 /** Aborts a streaming response when its session ends. */
-function endWith({ token }: Login, { raw }: FastifyReply, { users, clock }: VisitParts): void {
+function abortWhenSessionEnds(
+  { token }: Login,
+  { raw }: FastifyReply,
+  { users, clock }: BrowserCheckParts,
+): void {
   const look = (): void => {
     const isOver = raw.headersSent && users?.logins.find(token) === undefined;
     if (isOver) raw.destroy();
-    else if (!raw.destroyed) timer = clock.after(LOOK_MS, look);
+    else if (!raw.destroyed) timer = clock.after(SESSION_CHECK_MS, look);
   };
-  let timer = clock.after(LOOK_MS, look);
+  let timer = clock.after(SESSION_CHECK_MS, look);
   raw.once("close", () => timer.cancel());
 }
 
-function isProtected({ users, series }: VisitParts, isSeries: boolean): boolean {
+function isProtected({ users, series }: BrowserCheckParts, isSeries: boolean): boolean {
   if (isSeries) return series?.isProtected === true;
   return users !== undefined && accountForHeader(users, undefined) === undefined;
 }
@@ -210,6 +215,6 @@ function hostError(host: string | undefined): CronosError {
 }
 
 /** Throws PERMISSION_DENIED if the request may only read. */
-export function refuseChange(visit: Visit | undefined): void {
+export function rejectIfReadOnly(visit: BrowserContext | undefined): void {
   if (visit?.readOnly !== undefined) throw new CronosError("PERMISSION_DENIED", visit.readOnly);
 }

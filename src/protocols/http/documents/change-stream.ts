@@ -18,15 +18,15 @@ import { readDocument } from "../../../bson/read.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
 import { httpError } from "../http-errors.ts";
-import type { RouteAnswer } from "../route.ts";
-import { ndjson } from "./document-stream.ts";
-import type { DocumentForm } from "./document-stream.ts";
+import type { RouteResult } from "../route.ts";
+import { ndjsonContentType } from "./document-stream.ts";
+import type { DocumentFormat } from "./document-stream.ts";
 
 /** The maximum number of changes read in one step. */
 const STEP_CHANGES = 100;
 const HEARTBEAT_MS = 15_000;
 
-export function streamChanges(feed: ChangeFeed, form: DocumentForm): RouteAnswer {
+export function streamChanges(feed: ChangeFeed, form: DocumentFormat): RouteResult {
   let isOver = false;
   const end = (): void => {
     isOver = true;
@@ -37,13 +37,13 @@ export function streamChanges(feed: ChangeFeed, form: DocumentForm): RouteAnswer
     { objectMode: false },
   );
   body.once("close", end);
-  const contentType = form.isNdjson ? ndjson : "text/event-stream";
+  const contentType = form.isNdjson ? ndjsonContentType : "text/event-stream";
   return { status: 200, body, contentType, finish: end };
 }
 
 async function* texts(
   feed: ChangeFeed,
-  { isNdjson, style }: DocumentForm,
+  { isNdjson, style }: DocumentFormat,
   isOver: () => boolean,
 ): AsyncGenerator<string> {
   // Confirm immediately that the watch has started, and send its first resume token.
@@ -64,7 +64,7 @@ async function* texts(
   else if (failure !== undefined) yield `${JSON.stringify(last)}\n`;
 }
 
-function textOf(change: DocumentChange, { isNdjson, style }: DocumentForm): string {
+function textOf(change: DocumentChange, { isNdjson, style }: DocumentFormat): string {
   const { token } = change;
   const fields = fieldsOf(change);
   if (!isNdjson) return `id: ${token}\ndata: ${printExtendedJson(fields, style)}\n\n`;

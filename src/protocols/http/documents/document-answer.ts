@@ -1,11 +1,11 @@
 /** Builds JSON responses that mix BSON values with plain JSON values. */
 import { printExtendedValue } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
-import type { RouteAnswer } from "../route.ts";
+import type { RouteResult } from "../route.ts";
 
-export const plainJson = "application/json; charset=utf-8";
+export const jsonContentType = "application/json; charset=utf-8";
 
-export interface AnswerParts {
+export interface DocumentResponseOptions {
   readonly status?: number;
   /** BSON values, which are printed as extended JSON in the requested style. */
   readonly values?: Readonly<Record<string, BsonValue | undefined>>;
@@ -14,12 +14,12 @@ export interface AnswerParts {
   readonly isCanonical?: boolean;
 }
 
-export function answerWith(parts: AnswerParts): RouteAnswer {
+export function documentResponse(parts: DocumentResponseOptions): RouteResult {
   const { status = 200, values = {}, plain = {}, isCanonical = false } = parts;
   const members = Object.entries(values).flatMap(([name, value]) => {
     return value === undefined ? [] : [`"${name}":${printExtendedValue(value, { isCanonical })}`];
   });
   const others = JSON.stringify(plain).slice(1, -1);
   if (others !== "") members.push(others);
-  return { status, body: `{${members.join(",")}}`, contentType: plainJson };
+  return { status, body: `{${members.join(",")}}`, contentType: jsonContentType };
 }

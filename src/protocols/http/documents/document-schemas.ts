@@ -6,7 +6,7 @@ import type { JsonSchema, Schema } from "../schema.ts";
  * Returns a body schema that is documented but not validated. The route parses the body itself,
  * because JSON.parse() would lose types and field order.
  */
-export function extendedJson<Body = Buffer>(json: JsonSchema): Schema<Body> {
+export function extendedJsonSchema<Body = Buffer>(json: JsonSchema): Schema<Body> {
   return { json, checked: {} };
 }
 
@@ -22,15 +22,15 @@ export const documentParams = object({
   }),
 });
 
-export const document: JsonSchema = {
+export const documentJsonSchema: JsonSchema = {
   type: "object",
   title: "Document",
   description: "A document, in MongoDB's extended JSON",
   additionalProperties: true,
 };
-export const Document: Schema<object> = { json: document };
+export const Document: Schema<object> = { json: documentJsonSchema };
 
-export const jsonStyle = {
+export const jsonStyleFields = {
   json: optional(
     oneOf(["relaxed", "canonical"], {
       description: "Format of values in the response: canonical preserves number types",
@@ -40,13 +40,13 @@ export const jsonStyle = {
 };
 
 /** Returns the extended JSON style that the request chose for the response. */
-export function styleOf(query: { readonly json?: string }): { readonly isCanonical: boolean } {
+export function jsonStyleOf(query: { readonly json?: string }): { readonly isCanonical: boolean } {
   return { isCanonical: query.json === "canonical" };
 }
 
 const jsonObject = (description: string): Schema<string> => string({ description });
 
-export const optionFields = {
+export const queryOptionFields = {
   collation: optional(jsonObject("How strings are compared, as in MongoDB")),
   hint: optional(string({ description: "Name or key of the index to use" })),
   maxTimeMs: optional(integer({ description: "Time limit of the query", minimum: 0 })),
@@ -54,7 +54,7 @@ export const optionFields = {
 
 export const filterFields = {
   filter: optional(jsonObject('Which documents, such as {"age": {"$gt": 5}}; default: all')),
-  ...optionFields,
+  ...queryOptionFields,
 };
 
 const pageFields = {
@@ -73,15 +73,15 @@ export const findFields = {
   ...pageFields,
 };
 
-export const formFields = {
-  ...jsonStyle,
+export const formatFields = {
+  ...jsonStyleFields,
   format: optional(
     oneOf(["json", "ndjson"], { description: "Default: as the Accept header says, else json" }),
   ),
 };
 
 /** The fields that are JSON objects in a body and JSON-encoded strings in a URL. */
-export const objectNames: ReadonlySet<string> = new Set(
+export const jsonFieldNames: ReadonlySet<string> = new Set(
   "filter sort projection collation let hint pipeline key partialFilter validator".split(" "),
 );
 
@@ -96,16 +96,16 @@ const bodyForms: Readonly<Record<string, JsonSchema>> = {
 };
 
 /** Converts the schemas of query parameters into the schema of a body with the same fields. */
-export function asBody(fields: Readonly<Record<string, Schema<unknown>>>, title: string) {
+export function toBodySchema(fields: Readonly<Record<string, Schema<unknown>>>, title: string) {
   const properties = Object.entries(fields).map(([name, { json }]) => {
     const { description = "" } = json;
-    const form = bodyForms[name] ?? (objectNames.has(name) ? anyObject : undefined);
+    const form = bodyForms[name] ?? (jsonFieldNames.has(name) ? anyObject : undefined);
     return [name, form === undefined ? json : { ...form, description }] as const;
   });
   const required = Object.entries(fields).flatMap(([name, each]) => {
     return each.isOptional === true ? [] : [name];
   });
-  return extendedJson({
+  return extendedJsonSchema({
     type: "object",
     title,
     properties: Object.fromEntries(properties) as Readonly<Record<string, JsonSchema>>,
@@ -115,9 +115,9 @@ export function asBody(fields: Readonly<Record<string, Schema<unknown>>>, title:
 }
 
 /** A body that is one document. */
-export const DocumentBody = extendedJson(document);
+export const DocumentBody = extendedJsonSchema(documentJsonSchema);
 
-export const RefusedDocuments = {
+export const insertResultFields = {
   inserted: integer(),
   failed: integer({ description: "Documents that were refused" }),
   errors: array(object({ index: integer(), code: string(), message: string() }), {
@@ -125,7 +125,7 @@ export const RefusedDocuments = {
   }),
 };
 
-export const Matched = object({
+export const UpdateResultSchema = object({
   matched: integer(),
   modified: integer(),
   upsertedId: optional({ json: { description: "The _id of a document that was inserted" } }),

@@ -10,17 +10,17 @@ import { printExtendedJson } from "../../../bson/extended-json.ts";
 import type { JsonStyle } from "../../../bson/extended-json.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
 import { httpError } from "../http-errors.ts";
-import type { RouteAnswer } from "../route.ts";
-import { plainJson } from "./document-answer.ts";
-import type { CallersDocuments } from "./http-documents.ts";
+import type { RouteResult } from "../route.ts";
+import { jsonContentType } from "./document-answer.ts";
+import type { ScopedDocuments } from "./http-documents.ts";
 
-export const ndjson = "application/x-ndjson";
+export const ndjsonContentType = "application/x-ndjson";
 
 /** The maximum number of bytes sent in one step. A step always includes at least one document. */
 const STEP_BYTES = 64 * 1024;
 const STEP_DOCUMENTS = 1000;
 
-export interface DocumentForm {
+export interface DocumentFormat {
   readonly isNdjson: boolean;
   readonly style: JsonStyle;
 }
@@ -30,10 +30,10 @@ export interface DocumentForm {
  * that an invalid query gets an error response instead of a broken stream.
  */
 export async function streamDocuments(
-  place: CallersDocuments,
+  place: ScopedDocuments,
   found: DocumentCursor,
-  form: DocumentForm,
-): Promise<RouteAnswer> {
+  form: DocumentFormat,
+): Promise<RouteResult> {
   const cursor = place.documents.withTurns(place.context, found);
   const next = async (): Promise<readonly Buffer[]> => {
     return place.settled(cursor.next(STEP_DOCUMENTS, STEP_BYTES));
@@ -53,7 +53,7 @@ export async function streamDocuments(
   return {
     status: 200,
     body,
-    contentType: form.isNdjson ? ndjson : plainJson,
+    contentType: form.isNdjson ? ndjsonContentType : jsonContentType,
     // Abort the connection, so that a partial response cannot be mistaken for a complete one.
     finish: () => body.destroy(),
   };
@@ -70,7 +70,7 @@ async function* stepsOf(
 
 async function* list(
   steps: AsyncIterable<readonly Buffer[]>,
-  { style }: DocumentForm,
+  { style }: DocumentFormat,
 ): AsyncGenerator<string> {
   let before = '{"documents":[';
   for await (const documents of steps) {
@@ -86,7 +86,7 @@ async function* list(
 
 async function* lines(
   steps: AsyncIterable<readonly Buffer[]>,
-  { style }: DocumentForm,
+  { style }: DocumentFormat,
 ): AsyncGenerator<string> {
   try {
     for await (const documents of steps) {

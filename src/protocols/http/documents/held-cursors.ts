@@ -17,12 +17,12 @@ import type { Caller } from "./caller.ts";
 const CURSORS_MAX = 1000;
 const IDLE_MS_MAX = 60_000;
 /** The number of random bytes in a page token, enough to make it unguessable. */
-const NAME_BYTES = 15;
+const TOKEN_BYTES = 15;
 /** The size limit of a page, needed because a whole page is buffered in memory. */
 const PAGE_BYTES_MAX = 4 * 1024 * 1024;
 
 /** The caller of a query, and the session context in which its documents are read. */
-export interface CursorPlace {
+export interface CursorOwner {
   readonly caller: Caller;
   readonly context: Pick<CallContext, "settled">;
 }
@@ -31,19 +31,19 @@ export interface CursorPlace {
 export interface PagedQuery {
   readonly bucket: string;
   readonly cursor: DocumentCursor;
-  readonly place: CursorPlace;
+  readonly place: CursorOwner;
   readonly pageSize: number;
   /** Documents that were read to see whether there is a next page. */
   readonly ahead: readonly Buffer[];
 }
 
-export interface Page {
+export interface DocumentPage {
   readonly documents: readonly Buffer[];
   /** The token of the next page, or undefined on the last page. */
   readonly next: string | undefined;
 }
 
-export class HeldCursors {
+export class PageCursors {
   readonly #random: Random;
   readonly #held: CursorRegistry<string, PagedQuery>;
 
@@ -57,7 +57,7 @@ export class HeldCursors {
   }
 
   /** Continues a query of the same user, namespace and bucket. */
-  take(name: string, place: CursorPlace, bucket: string): PagedQuery {
+  take(name: string, place: CursorOwner, bucket: string): PagedQuery {
     const held = this.#held.get(name);
     const isOwn =
       held?.bucket === bucket &&
@@ -74,7 +74,7 @@ export class HeldCursors {
   }
 
   /** Reads a page, and keeps the cursor open if documents remain. */
-  async page(query: PagedQuery): Promise<Page> {
+  async page(query: PagedQuery): Promise<DocumentPage> {
     const { cursor, place, pageSize, ahead } = query;
     try {
       const documents = [...ahead];
@@ -105,7 +105,7 @@ export class HeldCursors {
   }
 
   #hold(query: PagedQuery): string {
-    const name = Buffer.from(this.#random.bytes(NAME_BYTES)).toString("base64url");
+    const name = Buffer.from(this.#random.bytes(TOKEN_BYTES)).toString("base64url");
     this.#held.add(name, query);
     return name;
   }

@@ -14,7 +14,7 @@ import type { Session } from "../../../engine/sessions/session.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Caller } from "./caller.ts";
-import { HeldCursors } from "./held-cursors.ts";
+import { PageCursors } from "./held-cursors.ts";
 
 export interface HttpDocumentsParts {
   readonly engine: {
@@ -28,23 +28,23 @@ export interface HttpDocumentsParts {
 
 /** The document service and the page cursors that all requests of a server share. */
 export class HttpDocuments {
-  readonly cursors: HeldCursors;
+  readonly cursors: PageCursors;
   readonly #parts: HttpDocumentsParts;
 
   constructor(parts: HttpDocumentsParts) {
     this.#parts = parts;
-    this.cursors = new HeldCursors(parts);
+    this.cursors = new PageCursors(parts);
   }
 
   /** Throws NOT_FOUND if the namespace does not exist. */
-  open(caller: Caller = { account: undefined, namespace: globalNamespace.name }): CallersDocuments {
+  open(caller: Caller = { account: undefined, namespace: globalNamespace.name }): ScopedDocuments {
     const { engine, clock } = this.#parts;
     const { documents } = engine;
     const session = engine.openSession();
     session.owner = "A request over HTTP";
     session.useNamespace(caller.namespace);
     const { context } = session;
-    return new CallersDocuments({ documents, clock, context, caller, cursors: this.cursors });
+    return new ScopedDocuments({ documents, clock, context, caller, cursors: this.cursors });
   }
 
   /** The bindings from topics to buckets, or undefined if the engine does not support them. */
@@ -57,22 +57,22 @@ export class HttpDocuments {
   }
 }
 
-export interface CallersDocumentsParts {
+export interface ScopedDocumentsParts {
   readonly documents: Documents;
   readonly clock: Clock;
   readonly context: CallContext;
   readonly caller: Caller;
-  readonly cursors: HeldCursors;
+  readonly cursors: PageCursors;
 }
 
-export class CallersDocuments {
+export class ScopedDocuments {
   readonly documents: Documents;
   readonly context: CallContext;
   readonly clock: Clock;
   readonly caller: Caller;
-  readonly cursors: HeldCursors;
+  readonly cursors: PageCursors;
 
-  constructor({ documents, context, clock, caller, cursors }: CallersDocumentsParts) {
+  constructor({ documents, context, clock, caller, cursors }: ScopedDocumentsParts) {
     this.documents = documents;
     this.context = context;
     this.clock = clock;
@@ -111,7 +111,7 @@ export class CallersDocuments {
 export function documentsOf(backend: {
   readonly documents?: HttpDocuments;
   readonly caller?: Caller;
-}): CallersDocuments {
+}): ScopedDocuments {
   if (backend.documents === undefined) {
     throw new CronosError("NOT_FOUND", "This server has no documents");
   }

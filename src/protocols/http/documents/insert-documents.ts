@@ -12,10 +12,10 @@ import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { sleep } from "../../../ports/sleep.ts";
-import type { CallersDocuments } from "./http-documents.ts";
-import { itemsOf } from "./json-items.ts";
-import type { JsonItem } from "./json-items.ts";
-import { linesOf } from "./json-lines.ts";
+import type { ScopedDocuments } from "./http-documents.ts";
+import { findArrayItems } from "./json-items.ts";
+import type { JsonItemRange } from "./json-items.ts";
+import { readLines } from "./json-lines.ts";
 
 /** The number of bytes to parse and insert before yielding to the event loop. */
 const STEP_BYTES = 256 * 1024;
@@ -39,7 +39,7 @@ export interface InsertedDocuments {
 
 /** Inserts a body that is a single document and returns its _id. Throws if the insert fails. */
 export async function insertOne(
-  place: CallersDocuments,
+  place: ScopedDocuments,
   bucket: string,
   body: Buffer,
 ): Promise<BsonValue> {
@@ -57,17 +57,17 @@ const inBody = { what: "Body" } as const;
  * documents.
  */
 export async function insertArray(
-  place: CallersDocuments,
+  place: ScopedDocuments,
   bucket: string,
   body: Buffer,
 ): Promise<(InsertedDocuments & { readonly ids: readonly BsonValue[] }) | undefined> {
   if (!isUtf8(body)) plainText(body, "Body");
-  const items = itemsOf(body);
+  const items = findArrayItems(body);
   if (items === undefined) return undefined;
-  const inserting = new Inserting(place, bucket);
+  const inserting = new BatchInserter(place, bucket);
   const documents: Buffer[] = [];
   for (const [index, { start, end }] of items.entries()) {
-    documents.push(itemIn(body, { start, end }, `Body, item ${index + 1},`));
+    documents.push(parseItem(body, { start, end }, `Body, item ${index + 1},`));
     await inserting.turn(end - start);
   }
   const ids: BsonValue[] = documents.map(() => null);
@@ -79,7 +79,7 @@ export async function insertArray(
 /** The largest column offset of an item that a syntax error takes into account. */
 const COLUMN_MAX = 10_000;
 
-function itemIn(body: Buffer, { start, end }: JsonItem, what: string): Buffer {
+function parseItem(body: Buffer, { start, end }: JsonItemRange, what: string): Buffer {
   const item = body.toString("utf8", start, end);
   try {
     return encodeDocument(parseExtendedDocument(item, { what }));
@@ -101,13 +101,13 @@ export interface StreamedLines {
 
 /** Inserts a document for each line that is not blank. */
 export async function insertLines(
-  place: CallersDocuments,
+  place: ScopedDocuments,
   bucket: string,
   { body, count }: StreamedLines,
 ): Promise<InsertedDocuments> {
-  const inserting = new Inserting(place, bucket);
+  const inserting = new BatchInserter(place, bucket);
   let line = 0;
-  for await (const given of linesOf(body)) {
+  for await (const given of readLines(body)) {
     const waitMs = count(given.length + 1);
     if (waitMs > 0) await sleep(place.clock, waitMs);
     const bytes = ++line === 1 ? plainBytes(given) : given;
@@ -126,9 +126,9 @@ export async function insertLines(
 }
 
 /** Collects documents and inserts them in steps. */
-class Inserting {
+class BatchInserter {
   onInserted: ((index: number, id: BsonValue) => void) | undefined;
-  readonly #place: CallersDocuments;
+  readonly #scope: ScopedDocuments;
   readonly #bucket: string;
   readonly #errors: RefusedDocument[] = [];
   #documents: Buffer[] = [];
@@ -140,8 +140,8 @@ class Inserting {
   /** The number of bytes read since the last yield to the event loop. */
   #bytes = 0;
 
-  constructor(place: CallersDocuments, bucket: string) {
-    this.#place = place;
+  constructor(place: ScopedDocuments, bucket: string) {
+    this.#scope = place;
     this.#bucket = bucket;
   }
 
@@ -155,7 +155,7 @@ class Inserting {
 
   /** Records an error for a line that could not be parsed as a document. */
   refuse(error: unknown): void {
-    this.#note(this.#count++, error);
+    this.#recordError(this.#count++, error);
   }
 
   /** Counts parsed bytes, and yields to the event loop once they reach `STEP_BYTES`. */
@@ -163,12 +163,12 @@ class Inserting {
     this.#bytes += bytes;
     if (this.#bytes < STEP_BYTES) return;
     this.#bytes = 0;
-    await new Promise<void>((resolve) => this.#place.clock.soon(resolve));
+    await new Promise<void>((resolve) => this.#scope.clock.soon(resolve));
   }
 
   async end(): Promise<InsertedDocuments> {
     await this.#insert().catch(this.#fail);
-    await this.#place.context.settled()?.catch(this.#fail);
+    await this.#scope.context.settled()?.catch(this.#fail);
     const errors = this.#errors.toSorted((a, b) => a.index - b.index);
     return { inserted: this.#inserted, failed: this.#failed, errors };
   }
@@ -184,19 +184,19 @@ class Inserting {
     this.#indexes = [];
     this.#bytes = 0;
     if (documents.length === 0) return;
-    const { context, clock, documents: service } = this.#place;
+    const { context, clock, documents: service } = this.#scope;
     await context.room();
     const request = { bucket: this.#bucket, documents, isOrdered: false };
     const { ids, inserted, failed } = await service.insert(context, request);
     this.#inserted += inserted;
     const refused = new Set(failed.map(({ index }) => index));
-    for (const { index, error } of failed) this.#note(indexes[index] as number, error);
+    for (const { index, error } of failed) this.#recordError(indexes[index] as number, error);
     const done = indexes.filter((_, at) => !refused.has(at));
     for (const [at, index] of done.entries()) this.onInserted?.(index, ids[at] as BsonValue);
     await new Promise<void>((resolve) => clock.soon(resolve));
   }
 
-  #note(index: number, thrown: unknown): void {
+  #recordError(index: number, thrown: unknown): void {
     const { kind, code, message } = toCronosError(thrown);
     if (kind !== "request") throw thrown;
     this.#failed++;

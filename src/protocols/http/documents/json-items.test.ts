@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { itemsOf } from "./json-items.ts";
+import { findArrayItems } from "./json-items.ts";
 
 const cases: readonly (readonly [string, readonly string[] | undefined])[] = [
   ["[]", []],
@@ -19,7 +19,7 @@ const cases: readonly (readonly [string, readonly string[] | undefined])[] = [
 for (const [text, expected] of cases) {
   test(`itemsOf() finds the items of ${JSON.stringify(text)}`, () => {
     const json = Buffer.from(text);
-    const items = itemsOf(json)?.map(({ start, end }) => json.toString("utf8", start, end));
+    const items = findArrayItems(json)?.map(({ start, end }) => json.toString("utf8", start, end));
     assert.deepEqual(items, expected);
   });
 }

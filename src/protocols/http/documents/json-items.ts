@@ -5,7 +5,7 @@
 import { endOfString } from "../influx/json-parts.ts";
 
 /** The byte range of an array item. `end` is exclusive. */
-export interface JsonItem {
+export interface JsonItemRange {
   readonly start: number;
   readonly end: number;
 }
@@ -20,10 +20,10 @@ const marks = {
 } as const;
 
 /** Returns the ranges of the items, or undefined unless `json` is exactly one complete array. */
-export function itemsOf(json: Buffer): readonly JsonItem[] | undefined {
+export function findArrayItems(json: Buffer): readonly JsonItemRange[] | undefined {
   let at = skipBlanks(json, 0);
   if (json[at] !== marks.openBracket) return undefined;
-  const items: JsonItem[] = [];
+  const items: JsonItemRange[] = [];
   let depth = 1;
   let start = ++at;
   for (; at < json.length && depth > 0; at++) {

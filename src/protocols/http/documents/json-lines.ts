@@ -10,7 +10,7 @@ const lineFeed = 0x0a;
  * Yields each line without its line feed. Throws TOO_LARGE if a line exceeds `LINE_BYTES_MAX`, and
  * INVALID_ARGUMENT if the body is cut off.
  */
-export async function* linesOf(body: Readable): AsyncGenerator<Buffer> {
+export async function* readLines(body: Readable): AsyncGenerator<Buffer> {
   /** The chunks received so far of the current, incomplete line. */
   let begun: Buffer[] = [];
   let bytes = 0;

@@ -28,11 +28,11 @@ const examples: Readonly<Record<string, string>> = {
 };
 
 export class RequestFields {
-  readonly #place: string;
+  readonly #location: string;
   readonly #fields: ReadonlyMap<string, BsonValue>;
 
   constructor(place: string, fields: ReadonlyMap<string, BsonValue>) {
-    this.#place = place;
+    this.#location = place;
     this.#fields = fields;
   }
 
@@ -107,16 +107,16 @@ export class RequestFields {
   /** Returns `value`, or throws INVALID_ARGUMENT if the required field is missing. */
   needed<T>(name: string, value: T | undefined): T {
     if (value !== undefined) return value;
-    throw invalid(`${this.#place}.${name}`, undefined, "a value, it is required");
+    throw invalid(`${this.#location}.${name}`, undefined, "a value, it is required");
   }
 
   #refusal(name: string, expected: string): CronosError {
-    return invalid(`${this.#place}.${name}`, shown(this.value(name)), expected);
+    return invalid(`${this.#location}.${name}`, toDisplayValue(this.value(name)), expected);
   }
 }
 
 /** Converts a value back to JSON for an error message. */
-function shown(value: BsonValue | undefined): unknown {
+function toDisplayValue(value: BsonValue | undefined): unknown {
   if (value === undefined || typeof value === "string") return value;
   return JSON.parse(printExtendedValue(value)) as unknown;
 }

@@ -5,10 +5,10 @@
 import { memoize } from "../../../base/maps.ts";
 import type { InfluxRequest } from "./influx-route.ts";
 
-export type AnswerType = "application/json" | "text/csv" | "application/x-msgpack";
+export type ResponseMediaType = "application/json" | "text/csv" | "application/x-msgpack";
 
 /** The supported media types. A wildcard selects the first entry that it matches. */
-const forms: readonly (readonly [type: string, subtype: string, answer: AnswerType])[] = [
+const forms: readonly (readonly [type: string, subtype: string, answer: ResponseMediaType])[] = [
   ["application", "json", "application/json"],
   ["application", "csv", "text/csv"],
   ["text", "csv", "text/csv"],
@@ -16,7 +16,7 @@ const forms: readonly (readonly [type: string, subtype: string, answer: AnswerTy
 ];
 
 /** Returns the media type of the response, which is JSON if the client names no supported type. */
-export function acceptedType({ headers }: Pick<InfluxRequest, "headers">): AnswerType {
+export function acceptedType({ headers }: Pick<InfluxRequest, "headers">): ResponseMediaType {
   return cachedType(String(headers["accept"] ?? ""));
 }
 
@@ -24,7 +24,7 @@ export function acceptedType({ headers }: Pick<InfluxRequest, "headers">): Answe
 const HEADERS_MAX = 32;
 const cachedType = memoize(HEADERS_MAX, typeFor);
 
-function typeFor(accept: string): AnswerType {
+function typeFor(accept: string): ResponseMediaType {
   const ranges = accept
     .split(",")
     .map(mediaRange)

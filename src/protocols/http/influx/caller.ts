@@ -6,7 +6,7 @@ import type { InfluxRequest } from "./influx-route.ts";
 /**
  * Returns the request's user. Rejects with UNAUTHENTICATED and the message that InfluxDB 1.x uses.
  */
-export async function callerOf(
+export async function authenticateCaller(
   { query, headers, client }: Pick<InfluxRequest, "query" | "headers" | "client">,
   access: Pick<SeriesAccess, "verify" | "authenticate">,
 ): Promise<SeriesCaller> {

@@ -5,13 +5,13 @@ import fc from "fast-check";
 import { isCronosError } from "../../../base/errors.ts";
 import { bytesField, varintField } from "../../../base/protobuf.ts";
 import { scanLine } from "../../../models/series/lines/line-scan.ts";
-import type { LineSteps } from "./convert-lines.ts";
-import { DropTally } from "./drop-tally.ts";
+import type { LineGenerator } from "./convert-lines.ts";
+import { DroppedSampleCounter } from "./drop-tally.ts";
 import { jsonEncoding, protobufEncoding } from "./otlp/messages.ts";
-import { MetricLines } from "./otlp/metric-lines.ts";
-import { linesOfSamples } from "./prometheus/remote-write.ts";
+import { OtlpLineConverter } from "./otlp/metric-lines.ts";
+import { samplesToLineProtocol } from "./prometheus/remote-write.ts";
 
-function checkLines(steps: LineSteps): void {
+function checkLines(steps: LineGenerator): void {
   try {
     for (const line of steps) {
       if (line === undefined) continue;
@@ -45,11 +45,17 @@ test("any protobuf becomes valid lines or is refused", () => {
       const point = Buffer.concat([Buffer.from("190100000000000000", "hex"), bytes]);
       const metric = Buffer.concat([bytesField(1, "m"), bytesField(kind, bytesField(1, point))]);
       for (const body of [bytes, bytesField(1, bytesField(2, bytesField(2, metric)))]) {
-        checkLines(new MetricLines(protobufEncoding, new DropTally()).of(body));
+        checkLines(new OtlpLineConverter(protobufEncoding, new DroppedSampleCounter()).of(body));
       }
       const series = Buffer.concat([bytes, bytesField(2, "")]);
-      checkLines(linesOfSamples(bytesField(1, series), 1, new DropTally()));
-      checkLines(linesOfSamples(Buffer.concat([bytes, bytesField(5, series)]), 2, new DropTally()));
+      checkLines(samplesToLineProtocol(bytesField(1, series), 1, new DroppedSampleCounter()));
+      checkLines(
+        samplesToLineProtocol(
+          Buffer.concat([bytes, bytesField(5, series)]),
+          2,
+          new DroppedSampleCounter(),
+        ),
+      );
     }),
     { numRuns: 400 },
   );
@@ -64,7 +70,9 @@ test("any JSON in a data point becomes a valid line or is refused", () => {
     fc.property(kind, fc.dictionary(name, value, { maxKeys: 3 }), (data, point) => {
       const metrics = [{ name: "m", [data]: { dataPoints: [{ timeUnixNano: 1, ...point }] } }];
       const body = JSON.stringify({ resourceMetrics: [{ scopeMetrics: [{ metrics }] }] });
-      checkLines(new MetricLines(jsonEncoding, new DropTally()).of(Buffer.from(body)));
+      checkLines(
+        new OtlpLineConverter(jsonEncoding, new DroppedSampleCounter()).of(Buffer.from(body)),
+      );
     }),
     { numRuns: 400 },
   );

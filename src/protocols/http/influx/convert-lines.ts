@@ -4,9 +4,9 @@ import { CronosError } from "../../../base/errors.ts";
 import { monotonicTime, nextTurn } from "../../../ports/machine-time.ts";
 
 /** The maximum size of a request's line protocol after decompression or conversion. */
-export const LINES_BYTES_MAX = 100_000_000;
+export const LINE_PROTOCOL_BYTES_MAX = 100_000_000;
 
-const TURN_MS = 5;
+const TIME_SLICE_MS = 5;
 /** The number of characters to collect before encoding them into a buffer. */
 const PIECE_CHARACTERS = 64 * 1024;
 
@@ -14,13 +14,13 @@ const PIECE_CHARACTERS = 64 * 1024;
  * A generator of lines without line feeds. It yields undefined about every millisecond to let the
  * caller pause.
  */
-export type LineSteps = Generator<string | undefined, void, undefined>;
+export type LineGenerator = Generator<string | undefined, void, undefined>;
 
 /**
  * Calls `take` for each defined item, and yields to the event loop after each time slice. Rejects
  * if the signal is aborted.
  */
-export async function eachInTurns<T>(
+export async function forEachTimeSliced<T>(
   steps: Iterable<T | undefined>,
   take: (item: T) => void,
   signal?: CancelSignal,
@@ -28,7 +28,7 @@ export async function eachInTurns<T>(
   let began = monotonicTime();
   for (const item of steps) {
     if (item !== undefined) take(item);
-    if (monotonicTime() - began < TURN_MS) continue;
+    if (monotonicTime() - began < TIME_SLICE_MS) continue;
     await new Promise<void>((resolve) => nextTurn(resolve));
     if (signal?.aborted === true) throw new CronosError("CLOSED", "The client has disconnected");
     began = monotonicTime();
@@ -38,7 +38,7 @@ export async function eachInTurns<T>(
 /**
  * Joins the generated lines into one buffer. Rejects with the generator's error or with TOO_LARGE.
  */
-export async function convertLines(steps: LineSteps, signal?: CancelSignal): Promise<Buffer> {
+export async function collectLines(steps: LineGenerator, signal?: CancelSignal): Promise<Buffer> {
   const pieces: Buffer[] = [];
   let text = "";
   let length = 0;
@@ -47,15 +47,15 @@ export async function convertLines(steps: LineSteps, signal?: CancelSignal): Pro
     pieces.push(piece);
     text = "";
     length = length + piece.length;
-    if (length <= LINES_BYTES_MAX) return;
-    const expected = `expected at most ${LINES_BYTES_MAX} bytes, send several requests`;
+    if (length <= LINE_PROTOCOL_BYTES_MAX) return;
+    const expected = `expected at most ${LINE_PROTOCOL_BYTES_MAX} bytes, send several requests`;
     throw new CronosError("TOO_LARGE", `Points are too large as line protocol: ${expected}`);
   };
   const take = (line: string): void => {
     text += `${line}\n`;
     if (text.length >= PIECE_CHARACTERS) flush();
   };
-  await eachInTurns(steps, take, signal);
+  await forEachTimeSliced(steps, take, signal);
   flush();
   return Buffer.concat(pieces);
 }

@@ -6,8 +6,8 @@ import { Readable } from "node:stream";
 import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import type { Statement } from "../../../influxql/ast.ts";
 import { formatDuration } from "../../../influxql/duration.ts";
-import { cellText, jsonText } from "./encode-json.ts";
-import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
+import { cellJson, goJsonString } from "./encode-json.ts";
+import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
 import { influxError } from "./influx-route.ts";
 
 const showStats: Statement = { kind: "show stats", module: "" };
@@ -43,7 +43,7 @@ const requests: InfluxRoute = {
     const closing = new AbortController();
     request.signal.addEventListener("abort", () => closing.abort());
     if (request.signal.aborted) closing.abort();
-    const body = Readable.from(watched(backend, seconds, closing.signal));
+    const body = Readable.from(requestCountsJson(backend, seconds, closing.signal));
     return { status: 200, body, finish: () => closing.abort() };
   },
 };
@@ -58,20 +58,20 @@ function authorize({ caller, client }: InfluxRequest, { access }: InfluxBackend)
  * Counts requests for `seconds`, then yields a JSON object with one line per client:
  * "user:address": {"writes":…,"queries":…}.
  */
-async function* watched(
+async function* requestCountsJson(
   { requests: tracker }: InfluxBackend,
   seconds: number,
   signal: AbortSignal,
 ): AsyncGenerator<string> {
   const senders = await tracker.watch(seconds * 1000, signal);
   const lines = Array.from(senders, ([sender, counts]) => {
-    return `${jsonText(sender)}: ${JSON.stringify(counts)}`;
+    return `${goJsonString(sender)}: ${JSON.stringify(counts)}`;
   });
   yield `{\n${lines.join(",\n")}\n}\n`;
 }
 
 /** Builds the response of /debug/vars from the result of SHOW STATS. */
-async function variables(events: AsyncIterable<QueryEvent>): Promise<InfluxAnswer> {
+async function variables(events: AsyncIterable<QueryEvent>): Promise<InfluxResponse> {
   const members: string[] = [];
   for await (const event of events) {
     if (event.kind === "series") members.push(variable(event.series));
@@ -82,9 +82,11 @@ async function variables(events: AsyncIterable<QueryEvent>): Promise<InfluxAnswe
 /** Formats one series as a JSON member: "database:db": {"name": …, "tags": …, "values": …}. */
 function variable({ name, tags, columns, rows }: ResultSeries): string {
   const key = [name, ...tags.map(([, value]) => value)].join(":");
-  const tagTexts = tags.map(([tag, value]) => `${jsonText(tag)}:${jsonText(value)}`);
+  const tagTexts = tags.map(([tag, value]) => `${goJsonString(tag)}:${goJsonString(value)}`);
   const [row = []] = rows;
-  const values = columns.map((column, at) => `${jsonText(column)}:${cellText(row[at] ?? null)}`);
+  const values = columns.map(
+    (column, at) => `${goJsonString(column)}:${cellJson(row[at] ?? null)}`,
+  );
   const content = `"tags":{${tagTexts.join(",")}},"values":{${values.join(",")}}`;
-  return `${jsonText(key)}: {"name":${jsonText(name)},${content}}`;
+  return `${goJsonString(key)}: {"name":${goJsonString(name)},${content}}`;
 }

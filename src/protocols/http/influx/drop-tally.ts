@@ -23,14 +23,14 @@ export interface DroppedSamples {
   readonly example: string;
 }
 
-export interface DropListener {
+export interface DroppedSampleListener {
   /** Called to log and count Prometheus and OpenTelemetry samples that were not stored. */
   readonly onDropped?: ((dropped: DroppedSamples) => void) | undefined;
 }
 
 const EXAMPLE_CHARACTERS_MAX = 300;
 
-export class DropTally {
+export class DroppedSampleCounter {
   readonly #reasons = new Map<DropReason, { count: number; readonly example: string }>();
 
   add(reason: DropReason, example: string, count = 1): void {
@@ -60,7 +60,7 @@ export class DropTally {
     return reasons.flatMap((reason) => this.#reasons.get(reason)?.example ?? []).join("; ");
   }
 
-  report(to: DropListener, source: Pick<DroppedSamples, "protocol" | "database">): void {
+  report(to: DroppedSampleListener, source: Pick<DroppedSamples, "protocol" | "database">): void {
     for (const [reason, drops] of this.#reasons) to.onDropped?.({ ...source, reason, ...drops });
   }
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";
-import { csvText } from "./encode-csv.ts";
+import { encodeCsv } from "./encode-csv.ts";
 
 const series: ResultSeries = {
   name: "m n",
@@ -27,9 +27,9 @@ async function* events(): AsyncGenerator<QueryEvent> {
   yield { ...end, error: "a, b" };
 }
 
-test("csvText() writes a header for columns that differ, and errors", async () => {
+test("encodeCsv() writes a header for columns that differ, and errors", async () => {
   let text = "";
-  for await (const piece of csvText(events(), undefined)) text += piece;
+  for await (const piece of encodeCsv(events(), undefined)) text += piece;
   assert.deepEqual(text.split("\n"), [
     "name,tags,time,v",
     'm n,"a\\ b=c\\,d",5,"say ""x"""',

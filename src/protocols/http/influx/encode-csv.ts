@@ -6,10 +6,10 @@
 import type { Cell, ResultSeries } from "../../../engine/series/results/query-result.ts";
 import { plainDigits } from "../../../influxql/plain-digits.ts";
 import { escapeTag } from "../../../models/series/index/series-tags.ts";
-import type { Events } from "./encode-json.ts";
+import type { QueryEventStream } from "./encode-json.ts";
 
-export async function* csvText(
-  events: Events,
+export async function* encodeCsv(
+  events: QueryEventStream,
   unit: bigint | undefined,
 ): AsyncGenerator<string, void, undefined> {
   let header = "";

@@ -1,16 +1,16 @@
 /**
  * Encodes the error of a whole request in the format that the client accepts, as InfluxDB 1.x does.
  */
-import type { AnswerType } from "./accepted-type.ts";
+import type { ResponseMediaType } from "./accepted-type.ts";
 import { csvError } from "./encode-csv.ts";
 import { msgpackError } from "./encode-msgpack.ts";
 import { goJson } from "./go-json.ts";
 
 export function errorBody(
   text: string,
-  type: AnswerType,
+  type: ResponseMediaType,
   detail?: string,
-): { readonly type: AnswerType; readonly body: string | Buffer } {
+): { readonly type: ResponseMediaType; readonly body: string | Buffer } {
   switch (type) {
     case "application/json":
       return { type, body: `${goJson({ error: text, detail })}\n` };

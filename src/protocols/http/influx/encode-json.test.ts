@@ -2,7 +2,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";
-import { cellText, indentedJson, jsonChunks, jsonDocument, jsonText } from "./encode-json.ts";
+import {
+  cellJson,
+  indentedJson,
+  encodeJsonChunks,
+  encodeJsonDocument,
+  goJsonString,
+} from "./encode-json.ts";
 
 const series: ResultSeries = {
   name: "m",
@@ -25,9 +31,9 @@ async function textOf(pieces: AsyncIterable<string>): Promise<string> {
   return text;
 }
 
-test("jsonDocument() joins the chunks of a series and separates statements", async () => {
+test("encodeJsonDocument() joins the chunks of a series and separates statements", async () => {
   const text = await textOf(
-    jsonDocument(
+    encodeJsonDocument(
       events(
         { kind: "series", statementId: 0, series: { ...series, isPartial: true } },
         { kind: "series", statementId: 0, series },
@@ -40,12 +46,12 @@ test("jsonDocument() joins the chunks of a series and separates statements", asy
   const row = '["1970-01-01T00:00:01.5Z",1.5]';
   const first = `{"statement_id":0,"series":[${head}"values":[${row},${row}]}]}`;
   assert.equal(text, `{"results":[${first},{"statement_id":1,"error":"a \\u003c b"}]}\n`);
-  assert.equal(await textOf(jsonDocument(events(), 1n)), "{}\n");
+  assert.equal(await textOf(encodeJsonDocument(events(), 1n)), "{}\n");
 });
 
-test("jsonChunks() marks a chunk as partial if more follows", async () => {
+test("encodeJsonChunks() marks a chunk as partial if more follows", async () => {
   const text = await textOf(
-    jsonChunks(
+    encodeJsonChunks(
       events(
         { kind: "series", statementId: 0, series: { ...series, isPartial: true } },
         { kind: "series", statementId: 0, series },
@@ -62,9 +68,9 @@ test("jsonChunks() marks a chunk as partial if more follows", async () => {
   ]);
 });
 
-test("cellText() and jsonText() write what Go writes", () => {
+test("cellJson() and goJsonString() write what Go writes", () => {
   const cells = [1e21, 1e-7, 100000000000000000000, -0, Number.NaN, 2n ** 62n, null, true];
-  assert.deepEqual(cells.map(cellText), [
+  assert.deepEqual(cells.map(cellJson), [
     "1e+21",
     "1e-7",
     "100000000000000000000",
@@ -74,7 +80,7 @@ test("cellText() and jsonText() write what Go writes", () => {
     "null",
     "true",
   ]);
-  assert.equal(jsonText("<a&\b\n\u2028\\b"), '"\\u003ca\\u0026\\u0008\\n\\u2028\\\\b"');
+  assert.equal(goJsonString("<a&\b\n\u2028\\b"), '"\\u003ca\\u0026\\u0008\\n\\u2028\\\\b"');
 });
 
 test("indentedJson() keeps strings and empty lists as they are", () => {

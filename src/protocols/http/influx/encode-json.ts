@@ -18,14 +18,14 @@ import { zoneOffset } from "../../../influxql/select/compile/zone-time.ts";
 /** The number of characters to buffer before sending them. */
 const PIECE_CHARS = 32 * 1024;
 
-export type Events = AsyncIterable<QueryEvent>;
+export type QueryEventStream = AsyncIterable<QueryEvent>;
 
 /**
  * Encodes all results as one JSON document. `unit` is the time unit in nanoseconds, or undefined
  * for RFC 3339 times.
  */
-export async function* jsonDocument(
-  events: Events,
+export async function* encodeJsonDocument(
+  events: QueryEventStream,
   unit: bigint | undefined,
 ): AsyncGenerator<string, void, undefined> {
   let text = "";
@@ -64,8 +64,8 @@ export async function* jsonDocument(
 }
 
 /** Encodes each chunk of a result as a separate JSON document. */
-export async function* jsonChunks(
-  events: Events,
+export async function* encodeJsonChunks(
+  events: QueryEventStream,
   unit: bigint | undefined,
 ): AsyncGenerator<string, void, undefined> {
   /** The previous piece; it is written once it is known whether more follows. */
@@ -104,9 +104,9 @@ function oneSeries(series: ResultSeries, unit: bigint | undefined): string {
  */
 function headText({ name, tags, columns, rows, isPartial }: ResultSeries): string {
   const parts: string[] = [];
-  if (name !== "") parts.push(`"name":${jsonText(name)}`);
+  if (name !== "") parts.push(`"name":${goJsonString(name)}`);
   if (tags.length > 0) {
-    const members = tags.map(([key, value]) => `${jsonText(key)}:${jsonText(value)}`);
+    const members = tags.map(([key, value]) => `${goJsonString(key)}:${goJsonString(value)}`);
     parts.push(`"tags":{${members.join(",")}}`);
   }
   parts.push(`"columns":[${columnsText(columns)}]`);
@@ -119,7 +119,7 @@ const columnTexts = new WeakMap<readonly string[], string>();
 
 function columnsText(columns: readonly string[]): string {
   let text = columnTexts.get(columns);
-  if (text === undefined) columnTexts.set(columns, (text = columns.map(jsonText).join(",")));
+  if (text === undefined) columnTexts.set(columns, (text = columns.map(goJsonString).join(",")));
   return text;
 }
 
@@ -146,8 +146,8 @@ function rowsText(series: ResultSeries, unit: bigint | undefined): string {
     for (let at = 0; at < row.length; at++) {
       const cell = row[at] ?? null;
       if (at > 0) text += ",";
-      if (typeof cell === "string") text += rememberedText(cell, strings);
-      else if (at > 0 || !isTimed) text += cellText(cell);
+      if (typeof cell === "string") text += cachedText(cell, strings);
+      else if (at > 0 || !isTimed) text += cellJson(cell);
       else {
         // Consecutive rows of many series have the same time.
         if (cell !== lastTime) timed = timeText(cell, unit, zone);
@@ -167,10 +167,10 @@ function rowsText(series: ResultSeries, unit: bigint | undefined): string {
  */
 const STRINGS_MAX = 10_000;
 
-function rememberedText(string: string, strings: Map<string, string>): string {
+function cachedText(string: string, strings: Map<string, string>): string {
   let text = strings.get(string);
   if (text === undefined) {
-    text = jsonText(string);
+    text = goJsonString(string);
     if (strings.size < STRINGS_MAX) strings.set(string, text);
   }
   return text;
@@ -185,10 +185,10 @@ function endText({
   readonly error: string | undefined;
 }): string {
   const list = messages.map(({ level, text }) => {
-    return `{"level":"${level}","text":${jsonText(text)}}`;
+    return `{"level":"${level}","text":${goJsonString(text)}}`;
   });
   const told = list.length === 0 ? "" : `,"messages":[${list.join(",")}]`;
-  return `${told}${error === undefined ? "" : `,"error":${jsonText(error)}`}`;
+  return `${told}${error === undefined ? "" : `,"error":${goJsonString(error)}`}`;
 }
 
 function timeText(
@@ -196,16 +196,16 @@ function timeText(
   unit: bigint | undefined,
   zone: ((time: bigint) => bigint) | undefined,
 ): string {
-  if (typeof cell !== "bigint") return cellText(cell);
+  if (typeof cell !== "bigint") return cellJson(cell);
   if (unit !== undefined) return String(cell / unit);
   return `"${zone === undefined ? printTime(cell) : printLocalTime(cell, zone(cell))}"`;
 }
 
 /** Encodes a value as Go's JSON encoder does. */
-export function cellText(cell: Cell): string {
+export function cellJson(cell: Cell): string {
   switch (typeof cell) {
     case "string":
-      return jsonText(cell);
+      return goJsonString(cell);
     case "number":
       if (Number.isFinite(cell)) return Object.is(cell, -0) ? "-0" : String(cell);
       return "null";
@@ -213,12 +213,12 @@ export function cellText(cell: Cell): string {
     case "boolean":
       return String(cell);
     default:
-      return cell === null ? "null" : `[${cell.map(jsonText).join(",")}]`;
+      return cell === null ? "null" : `[${cell.map(goJsonString).join(",")}]`;
   }
 }
 
 /** Encodes a string as Go's JSON encoder does. */
-export function jsonText(text: string): string {
+export function goJsonString(text: string): string {
   const json = JSON.stringify(text);
   if (!/[<>&\u2028\u2029]|\\[bf]/.test(json)) return json;
   return json.replaceAll(/\\.|[<>&\u2028\u2029]/g, (found) => goEscape(found));

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decode, ExtData } from "@msgpack/msgpack";
 import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";
-import { msgpackBytes } from "./encode-msgpack.ts";
+import { encodeMsgpack } from "./encode-msgpack.ts";
 
 const series: ResultSeries = {
   name: "",
@@ -25,13 +25,13 @@ async function* events(): AsyncGenerator<QueryEvent> {
 const time = new ExtData(5, new Uint8Array(Buffer.from("ffffffffffffffff3b9ac9ff", "hex")));
 const row = [time, 2n ** 62n, 1];
 
-test("msgpackBytes() joins the pieces of a series", async () => {
+test("encodeMsgpack() joins the pieces of a series", async () => {
   const { columns } = series;
   const results = [
     { statement_id: 0, series: [{ columns, values: [row, row] }], messages: [...messages] },
     { error: "bad" },
   ];
-  const bytes = await msgpackBytes(events(), undefined);
+  const bytes = await encodeMsgpack(events(), undefined);
   assert.deepEqual(decode(new Uint8Array(bytes), { useBigInt64: true }), { results });
   // The last value of the row is encoded as a float although it is a whole number.
   assert.equal(bytes.indexOf("cb3ff0000000000000", "hex") > 0, true);

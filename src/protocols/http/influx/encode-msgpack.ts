@@ -11,7 +11,7 @@ import type {
   QueryEvent,
   ResultSeries,
 } from "../../../engine/series/results/query-result.ts";
-import type { Events } from "./encode-json.ts";
+import type { QueryEventStream } from "./encode-json.ts";
 import { MsgpackWriter } from "./msgpack-writer.ts";
 
 /** The encoded rows of a series, and its most recent chunk. */
@@ -24,7 +24,10 @@ interface PackedSeries {
 type StatementEnd = Extract<QueryEvent, { kind: "end" }>;
 
 /** Encodes the complete response. */
-export async function msgpackBytes(events: Events, unit: bigint | undefined): Promise<Buffer> {
+export async function encodeMsgpack(
+  events: QueryEventStream,
+  unit: bigint | undefined,
+): Promise<Buffer> {
   const results = new MsgpackWriter();
   let count = 0;
   let series: PackedSeries[] = [];

@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { gathered } from "./gather.ts";
+import { coalesceChunks } from "./gather.ts";
 
-test("gathered() joins pieces and loses none", async () => {
+test("coalesceChunks() joins pieces and loses none", async () => {
   async function* pieces(): AsyncGenerator<string> {
     for (let i = 0; i < 5000; i++) yield await Promise.resolve(`${i},`.padStart(20));
   }
   const joined: string[] = [];
-  for await (const piece of gathered(pieces())) joined.push(piece);
+  for await (const piece of coalesceChunks(pieces())) joined.push(piece);
   const all: string[] = [];
   for await (const piece of pieces()) all.push(piece);
   assert.equal(joined.join(""), all.join(""));
   assert.ok(joined.length < 5, String(joined.length));
 });
 
-test("gathered() closes its source when the consumer stops early", async () => {
+test("coalesceChunks() closes its source when the consumer stops early", async () => {
   let hasEnded = false;
   async function* endless(): AsyncGenerator<string> {
     try {
@@ -23,7 +23,7 @@ test("gathered() closes its source when the consumer stops early", async () => {
       hasEnded = true;
     }
   }
-  for await (const piece of gathered(endless())) {
+  for await (const piece of coalesceChunks(endless())) {
     assert.equal(piece.length, 50_000);
     break;
   }

@@ -6,7 +6,7 @@
 /** The minimum number of characters in each chunk except the last. */
 const PIECE_CHARACTERS = 32 * 1024;
 
-export async function* gathered(pieces: AsyncIterable<string>): AsyncGenerator<string> {
+export async function* coalesceChunks(pieces: AsyncIterable<string>): AsyncGenerator<string> {
   let parts: string[] = [];
   let length = 0;
   for await (const piece of pieces) {

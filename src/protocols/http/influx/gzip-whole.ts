@@ -9,7 +9,7 @@ const COMPRESSED_BYTES_MIN = 4096;
 /** The gzip header, and the start of a final stored block. */
 const header = Uint8Array.of(0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff, 1);
 
-export function gzipWhole(body: Buffer): Buffer {
+export function gzipBuffer(body: Buffer): Buffer {
   const { length } = body;
   if (length >= COMPRESSED_BYTES_MIN) return gzipSync(body, { level: constants.Z_BEST_SPEED });
   const start = header.length + 4;

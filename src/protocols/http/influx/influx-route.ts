@@ -14,7 +14,7 @@ import type { WriteSender } from "../../../sharding/points/passed-writes.ts";
 import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { RequestCounts, RequestTracker } from "./request-tracker.ts";
-import type { DropListener } from "./drop-tally.ts";
+import type { DroppedSampleListener } from "./drop-tally.ts";
 
 /** The version of InfluxDB that these routes are compatible with. */
 export const influxVersion = "1.8.10";
@@ -23,7 +23,7 @@ export const influxVersion = "1.8.10";
 export const INFLUX_BODY_BYTES_MAX = 25_000_000;
 
 /** The services that the InfluxDB routes use. */
-export interface InfluxBackend extends DropListener {
+export interface InfluxBackend extends DroppedSampleListener {
   readonly access: Pick<
     SeriesAccess,
     "verify" | "authenticate" | "authorizeQuery" | "authorizeWrite" | "askerOf" | "onChange"
@@ -60,7 +60,7 @@ export interface InfluxRequest {
   beforeWriting(): Promise<void> | undefined;
 }
 
-export interface InfluxAnswer {
+export interface InfluxResponse {
   readonly status: number;
   readonly headers?: Readonly<Record<string, string>>;
   /** An object is sent as JSON. */
@@ -89,10 +89,10 @@ export interface InfluxRoute {
   readonly reads?: boolean;
   /** The counter of /debug/requests that this route increments. */
   readonly counts?: keyof RequestCounts;
-  handle(request: InfluxRequest, backend: InfluxBackend): Promise<InfluxAnswer>;
+  handle(request: InfluxRequest, backend: InfluxBackend): Promise<InfluxResponse>;
 }
 
 /** Returns an error response in the format of InfluxDB 1.x. */
-export function influxError(status: number, error: string): InfluxAnswer {
+export function influxError(status: number, error: string): InfluxResponse {
   return { status, error };
 }

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasCode } from "../../../../test/support/test-shard.ts";
-import { linesOfJson } from "./json-points.ts";
+import { jsonToLineProtocol } from "./json-points.ts";
 
 function lines(content: unknown, precision = ""): string {
-  const steps = linesOfJson(Buffer.from(JSON.stringify(content)), precision);
+  const steps = jsonToLineProtocol(Buffer.from(JSON.stringify(content)), precision);
   return [...steps].filter((line) => line !== undefined).join("\n");
 }
 
-test("linesOfJson makes a line of each row of a series", () => {
+test("jsonToLineProtocol makes a line of each row of a series", () => {
   const columns = ["time", "sequence_number", "v", "host"];
   const points = [
     [1500, 1, 1.5, "a b"],
@@ -21,7 +21,7 @@ test("linesOfJson makes a line of each row of a series", () => {
   assert.equal(lines([]), "");
 });
 
-test("linesOfJson refuses other bodies", () => {
+test("jsonToLineProtocol refuses other bodies", () => {
   const refused: readonly unknown[] = [
     {},
     [{ name: "m", columns: ["a"] }],
@@ -32,13 +32,16 @@ test("linesOfJson refuses other bodies", () => {
   ];
   for (const body of refused) assert.throws(() => lines(body), hasCode("INVALID_ARGUMENT"));
   assert.throws(() => lines([], "h"), /time precision h/);
-  assert.throws(() => [...linesOfJson(Buffer.from("{"), "")], /must be JSON: it ends too early/);
+  assert.throws(
+    () => [...jsonToLineProtocol(Buffer.from("{"), "")],
+    /must be JSON: it ends too early/,
+  );
 });
 
-test("linesOfJson() reads a large body in steps, with its members in any order", () => {
+test("jsonToLineProtocol() reads a large body in steps, with its members in any order", () => {
   const points = Array.from({ length: 30_000 }, (_, i) => [i, "],["]);
   const body = Buffer.from(JSON.stringify([{ points, columns: ["time", "s"], name: "m" }]));
-  const steps = [...linesOfJson(body, "u")];
+  const steps = [...jsonToLineProtocol(body, "u")];
   const found = steps.filter((line) => line !== undefined);
   assert.deepEqual([found.length, found.at(-1)], [30_000, 'm s="],[" 29999000']);
   assert.ok(steps.length - found.length > 30);

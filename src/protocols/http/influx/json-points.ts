@@ -17,7 +17,7 @@ import {
   formatPointValue,
 } from "../../../engine/series/results/point-lines.ts";
 import { seriesKey } from "../../../models/series/lines/series-key.ts";
-import type { LineSteps } from "./convert-lines.ts";
+import type { LineGenerator } from "./convert-lines.ts";
 import { jsonItems, jsonMembers, parseJsonPart } from "./json-parts.ts";
 import type { JsonPart } from "./json-parts.ts";
 
@@ -39,18 +39,18 @@ const units: ReadonlyMap<string, bigint> = new Map([
 /**
  * Converts `time_precision` to nanoseconds; the default is milliseconds. Throws INVALID_ARGUMENT.
  */
-export function legacyUnit(precision: string): bigint {
+export function legacyTimeUnit(precision: string): bigint {
   const unit = units.get(precision === "" ? "ms" : precision);
   if (unit !== undefined) return unit;
-  throw refused(`Unknown time precision ${precision.slice(0, 100)}: expected s, ms or u`);
+  throw invalidArgument(`Unknown time precision ${precision.slice(0, 100)}: expected s, ms or u`);
 }
 
 /**
  * Yields a line for each point in the body. Throws INVALID_ARGUMENT at the first error, or
  * TOO_LARGE.
  */
-export function* linesOfJson(body: Buffer, precision: string): LineSteps {
-  const unit = legacyUnit(precision);
+export function* jsonToLineProtocol(body: Buffer, precision: string): LineGenerator {
+  const unit = legacyTimeUnit(precision);
   const bytes = plainBytes(body);
   // plainJson() also rejects a body that is not UTF-8, before it parses anything.
   if (bytes.length <= SMALL_BYTES || !isUtf8(bytes)) plainJson(bytes, "Body");
@@ -61,7 +61,7 @@ export function* linesOfJson(body: Buffer, precision: string): LineSteps {
   }
 }
 
-function* linesOfSeries(bytes: Buffer, what: string, unit: bigint): LineSteps {
+function* linesOfSeries(bytes: Buffer, what: string, unit: bigint): LineGenerator {
   const members = new Map<string, JsonPart>();
   for (const member of jsonMembers(bytes, what)) {
     if (member && ["name", "columns", "points"].includes(member[0])) members.set(...member);
@@ -75,7 +75,9 @@ function* linesOfSeries(bytes: Buffer, what: string, unit: bigint): LineSteps {
   const columns = parseMember("columns");
   const points = members.get("points");
   if (typeof name !== "string" || !isTexts(columns) || points === undefined) {
-    throw refused(`${what} is invalid: expected a name, columns that are strings, and points`);
+    throw invalidArgument(
+      `${what} is invalid: expected a name, columns that are strings, and points`,
+    );
   }
   const lineOf = rowFormat(name, columns, unit);
   for (const piece of jsonItems(points.bytes, `${what}: points`, PIECE_BYTES)) {
@@ -99,7 +101,7 @@ function rowFormat(name: string, columns: readonly string[], unit: bigint) {
   let series: string | undefined;
   return (row: unknown): string | undefined => {
     if (!Array.isArray(row) || row.length !== columns.length) {
-      throw refused(`Invalid point of ${shown}: expected ${columns.length} values`);
+      throw invalidArgument(`Invalid point of ${shown}: expected ${columns.length} values`);
     }
     let fields = "";
     let time = "";
@@ -108,7 +110,7 @@ function rowFormat(name: string, columns: readonly string[], unit: bigint) {
       if (value === null) continue;
       if (typeof value !== "number" && typeof value !== "string" && typeof value !== "boolean") {
         const expected = "expected a number, string, boolean or null";
-        throw refused(`Invalid value of ${column.slice(0, 100)} in ${shown}: ${expected}`);
+        throw invalidArgument(`Invalid value of ${column.slice(0, 100)} in ${shown}: ${expected}`);
       }
       if (column === "time") time = ` ${timeOf(value, unit)}`;
       else if (column !== "sequence_number") {
@@ -124,9 +126,9 @@ function rowFormat(name: string, columns: readonly string[], unit: bigint) {
 
 function timeOf(value: number | string | boolean, unit: bigint): bigint {
   if (Number.isSafeInteger(value)) return BigInt(value) * unit;
-  throw refused(`Invalid time ${String(value).slice(0, 100)}: expected an integer`);
+  throw invalidArgument(`Invalid time ${String(value).slice(0, 100)}: expected an integer`);
 }
 
-function refused(message: string): CronosError {
+function invalidArgument(message: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", message);
 }

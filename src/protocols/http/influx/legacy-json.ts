@@ -7,18 +7,18 @@
  * has only one point per timestamp.
  */
 import type { QueryEvent, ResultSeries } from "../../../engine/series/results/query-result.ts";
-import { cellText, jsonText } from "./encode-json.ts";
+import { cellJson, goJsonString } from "./encode-json.ts";
 
-export interface LegacyForm {
+export interface LegacyJsonOptions {
   /** The time unit in nanoseconds. */
   readonly unit: bigint;
   /** Whether rows are points, which have a sequence number. */
   readonly isOfPoints: boolean;
 }
 
-export async function* legacyJson(
+export async function* encodeLegacyJson(
   events: AsyncIterable<QueryEvent>,
-  form: LegacyForm,
+  form: LegacyJsonOptions,
 ): AsyncGenerator<string, void, undefined> {
   let before = "[";
   let isOpen = false;
@@ -42,25 +42,25 @@ function hasTime({ types }: ResultSeries): boolean {
   return types[0] === "time";
 }
 
-function headText(series: ResultSeries, { isOfPoints }: LegacyForm): string {
+function headText(series: ResultSeries, { isOfPoints }: LegacyJsonOptions): string {
   const { name, columns, tags } = series;
   const named = hasTime(series) ? columns.slice(1) : columns;
   const sequence = isOfPoints ? ["sequence_number"] : [];
   const all = ["time", ...sequence, ...named, ...tags.map(([key]) => key)];
   const title = name === "measurements" && !hasTime(series) ? "list_series_result" : name;
-  return `{"name":${jsonText(title)},"columns":[${all.map(jsonText).join(",")}],"points":[`;
+  return `{"name":${goJsonString(title)},"columns":[${all.map(goJsonString).join(",")}],"points":[`;
 }
 
 function rowText(
   row: ResultSeries["rows"][number],
   series: ResultSeries,
-  { unit, isOfPoints }: LegacyForm,
+  { unit, isOfPoints }: LegacyJsonOptions,
 ): string {
   const [time] = row;
   const isTimed = hasTime(series);
-  const cells = (isTimed ? row.slice(1) : row).map((cell) => cellText(cell ?? null));
+  const cells = (isTimed ? row.slice(1) : row).map((cell) => cellJson(cell ?? null));
   const at = isTimed && typeof time === "bigint" ? String(time / unit) : "0";
   const sequence = isOfPoints ? ["1"] : [];
-  const tags = series.tags.map(([, value]) => jsonText(value));
+  const tags = series.tags.map(([, value]) => goJsonString(value));
   return `[${[at, ...sequence, ...cells, ...tags].join(",")}]`;
 }

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../../test/support/influx-server.ts";
-import { modernQuery } from "./legacy-routes.ts";
+import { translateLegacyQuery } from "./legacy-routes.ts";
 
 type Method = "GET" | "POST" | "DELETE";
 
@@ -70,12 +70,12 @@ test("databases and series are made, listed and dropped as in 0.8", async () => 
   await close();
 });
 
-test("modernQuery() leaves quoted identifiers and strings unchanged", () => {
+test("translateLegacyQuery() leaves quoted identifiers and strings unchanged", () => {
   const cases = [
     ["select a from b order desc limit 1", "select a from b ORDER BY time desc limit 1"],
     ['drop series "order asc"', 'DROP MEASUREMENT "order asc"'],
     ["select a from b where c = 'list series'", "select a from b where c = 'list series'"],
     ["list series", "SHOW MEASUREMENTS"],
   ] as const;
-  for (const [old, modern] of cases) assert.equal(modernQuery(old), modern);
+  for (const [old, modern] of cases) assert.equal(translateLegacyQuery(old), modern);
 });

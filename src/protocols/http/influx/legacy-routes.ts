@@ -11,10 +11,10 @@ import type { Statement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { quoteName } from "../../../influxql/quote.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
-import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
-import { gathered } from "./gather.ts";
-import { legacyUnit } from "./json-points.ts";
-import { legacyJson } from "./legacy-json.ts";
+import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
+import { coalesceChunks } from "./gather.ts";
+import { legacyTimeUnit } from "./json-points.ts";
+import { encodeLegacyJson } from "./legacy-json.ts";
 
 const PIECE_ROWS = 1000;
 /** The maximum body size of a request to create a database. The body is parsed without pauses. */
@@ -25,17 +25,17 @@ const series: InfluxRoute = {
   path: "/db/{db}/series",
   counts: "queries",
   async handle(request, backend) {
-    const unit = legacyUnit(request.query.get("time_precision") ?? "");
+    const unit = legacyTimeUnit(request.query.get("time_precision") ?? "");
     let statements: Statement[];
     try {
-      statements = parseQuery(modernQuery(request.query.get("q") ?? "")).map(newestFirst);
+      statements = parseQuery(translateLegacyQuery(request.query.get("q") ?? "")).map(newestFirst);
     } catch (error) {
       return plain(400, isError(error) ? error.message : String(error));
     }
     const ran = await run(request, backend, statements);
     if (typeof ran === "string") return plain(400, ran);
     const form = { unit, isOfPoints: statements.every(givesPoints) };
-    return { status: 200, body: Readable.from(gathered(legacyJson(ran, form))) };
+    return { status: 200, body: Readable.from(coalesceChunks(encodeLegacyJson(ran, form))) };
   },
 };
 
@@ -99,7 +99,7 @@ export const influxLegacyRoutes: readonly InfluxRoute[] = [
   authenticate,
 ];
 
-function plain(status: number, text: string): InfluxAnswer {
+function plain(status: number, text: string): InfluxResponse {
   return { status, headers: { "content-type": "text/plain" }, body: text };
 }
 
@@ -114,7 +114,7 @@ async function define(
   request: InfluxRequest,
   backend: InfluxBackend,
   { text, status }: { readonly text: string; readonly status: number },
-): Promise<InfluxAnswer> {
+): Promise<InfluxResponse> {
   const ran = await run(request, backend, parseQuery(text));
   return typeof ran === "string" ? plain(400, ran) : { status };
 }
@@ -149,7 +149,7 @@ const oldWords = /\border\s+(?=asc\b|desc\b)|^\s*list\s+series\b|\bdrop\s+series
 const oldParts = new RegExp(`${quoted.source}|${oldWords.source}`, "gi");
 
 /** Translates an InfluxDB 0.8 query to InfluxQL 1.x. */
-export function modernQuery(text: string): string {
+export function translateLegacyQuery(text: string): string {
   const modern = text.replaceAll(oldParts, (found) => {
     if (/^["']/.test(found)) return found;
     if (/^order/i.test(found)) return "ORDER BY time ";

@@ -7,13 +7,13 @@ import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 /**
  * The initial buffer size. It is small because each series has a writer, and may have only one row.
  */
-const BYTES_AT_FIRST = 64;
+const INITIAL_BYTES = 64;
 /** The MessagePack extension type for times: int64 seconds followed by int32 nanoseconds. */
 const TIME_TYPE = 5;
 const TIME_BYTES = 12;
 
 export class MsgpackWriter {
-  #bytes = Buffer.allocUnsafe(BYTES_AT_FIRST);
+  #bytes = Buffer.allocUnsafe(INITIAL_BYTES);
   #length = 0;
 
   /** The bytes written so far. */
@@ -23,7 +23,7 @@ export class MsgpackWriter {
 
   /** Appends values that are already encoded. */
   packed(values: Buffer): void {
-    const at = this.#room(values.length);
+    const at = this.#reserve(values.length);
     this.#bytes.set(values, at);
   }
 
@@ -36,7 +36,7 @@ export class MsgpackWriter {
   }
 
   float(value: number): void {
-    const at = this.#room(9);
+    const at = this.#reserve(9);
     this.#bytes[at] = 0xcb;
     this.#bytes.writeDoubleBE(value, at + 1);
   }
@@ -48,7 +48,7 @@ export class MsgpackWriter {
     else if (number >= -(2 ** 15) && number < 2 ** 15) this.#signed(0xd1, 2, number);
     else if (number >= -(2 ** 31) && number < 2 ** 31) this.#signed(0xd2, 4, number);
     else {
-      const at = this.#room(9);
+      const at = this.#reserve(9);
       this.#bytes[at] = value < 2n ** 63n ? 0xd3 : 0xcf;
       this.#bytes.writeBigInt64BE(BigInt.asIntN(64, BigInt(value)), at + 1);
     }
@@ -60,7 +60,7 @@ export class MsgpackWriter {
     else if (size < 0x100) this.#sized(0xd9, 1, size);
     else if (size < 0x10000) this.#sized(0xda, 2, size);
     else this.#sized(0xdb, 4, size);
-    const at = this.#room(size);
+    const at = this.#reserve(size);
     this.#bytes.write(value, at);
   }
 
@@ -80,7 +80,7 @@ export class MsgpackWriter {
   /** Writes a time, given in nanoseconds since the Unix epoch. */
   time(ns: bigint): void {
     const nanos = ((ns % SECOND_NS) + SECOND_NS) % SECOND_NS;
-    const at = this.#room(3 + TIME_BYTES);
+    const at = this.#reserve(3 + TIME_BYTES);
     this.#bytes[at] = 0xc7;
     this.#bytes[at + 1] = TIME_BYTES;
     this.#bytes[at + 2] = TIME_TYPE;
@@ -89,24 +89,24 @@ export class MsgpackWriter {
   }
 
   #byte(value: number): void {
-    const at = this.#room(1);
+    const at = this.#reserve(1);
     this.#bytes[at] = value;
   }
 
   #sized(tag: number, size: 1 | 2 | 4, length: number): void {
-    const at = this.#room(1 + size);
+    const at = this.#reserve(1 + size);
     this.#bytes[at] = tag;
     this.#bytes.writeUIntBE(length, at + 1, size);
   }
 
   #signed(tag: number, size: 1 | 2 | 4, value: number): void {
-    const at = this.#room(1 + size);
+    const at = this.#reserve(1 + size);
     this.#bytes[at] = tag;
     this.#bytes.writeIntBE(value, at + 1, size);
   }
 
   /** Reserves `size` bytes, growing the buffer if necessary, and returns their offset. */
-  #room(size: number): number {
+  #reserve(size: number): number {
     const at = this.#length;
     this.#length += size;
     if (this.#length > this.#bytes.length) {

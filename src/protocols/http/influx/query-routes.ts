@@ -13,19 +13,19 @@ import type { Statement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { acceptedType } from "./accepted-type.ts";
 import { debugRoutes } from "./debug-routes.ts";
-import { csvText } from "./encode-csv.ts";
-import { indentedJson, jsonChunks, jsonDocument } from "./encode-json.ts";
-import { msgpackBytes } from "./encode-msgpack.ts";
-import { gathered } from "./gather.ts";
-import { gzipWhole } from "./gzip-whole.ts";
-import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
+import { encodeCsv } from "./encode-csv.ts";
+import { indentedJson, encodeJsonChunks, encodeJsonDocument } from "./encode-json.ts";
+import { encodeMsgpack } from "./encode-msgpack.ts";
+import { coalesceChunks } from "./gather.ts";
+import { gzipBuffer } from "./gzip-whole.ts";
+import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
 import { influxError } from "./influx-route.ts";
 import { influxLegacyRoutes } from "./legacy-routes.ts";
 import { prometheusRoutes } from "./prometheus/prometheus-routes.ts";
 import { boundParameters, epochUnit, formParameters } from "./query-parameters.ts";
-import { isStreamForm, streamAnswer } from "./stream-answer.ts";
+import { isStreamFormat, streamResponse } from "./stream-answer.ts";
 import { otlpRoute } from "./otlp/otlp-route.ts";
-import { writeLpRoute } from "./write-lp-route.ts";
+import { writeV3Route } from "./write-lp-route.ts";
 
 /** The number of rows encoded at a time when the response is not chunked. */
 const PIECE_ROWS = 1000;
@@ -52,7 +52,7 @@ const query: InfluxRoute = {
     backend.access.authorizeQuery(request.caller, statements, place);
     if (hasWritingStatement(statements)) await request.beforeWriting();
     const asked = { request, parameters, statements, text };
-    return parameters.has("stream") ? stream(asked, backend) : answer(asked, backend);
+    return parameters.has("stream") ? stream(asked, backend) : runQuery(asked, backend);
   },
 };
 
@@ -73,17 +73,17 @@ export const influxQueryRoutes: readonly InfluxRoute[] = [
   ...influxLegacyRoutes,
   ...prometheusRoutes,
   otlpRoute,
-  writeLpRoute,
+  writeV3Route,
 ];
 
-interface Asked {
+interface ParsedQuery {
   readonly request: InfluxRequest;
   readonly parameters: ReadonlyMap<string, string>;
   readonly statements: readonly Statement[];
   readonly text: string;
 }
 
-async function answer(asked: Asked, backend: InfluxBackend): Promise<InfluxAnswer> {
+async function runQuery(asked: ParsedQuery, backend: InfluxBackend): Promise<InfluxResponse> {
   const { request, parameters, statements, text } = asked;
   const isAsync = parameters.get("async") === "true";
   const events = backend.queries.run({
@@ -94,7 +94,7 @@ async function answer(asked: Asked, backend: InfluxBackend): Promise<InfluxAnswe
     isReadOnly: request.method === "GET",
     chunkRows:
       parameters.get("chunked") === "true" ? chunkRows(parameters.get("chunk_size")) : PIECE_ROWS,
-    isGathered: !isAsync && isGathered(asked),
+    isGathered: !isAsync && isBuffered(asked),
     asker: backend.access.askerOf(request.caller, request.client),
     ...(isAsync ? {} : { signal: request.signal }),
   });
@@ -112,11 +112,11 @@ async function answer(asked: Asked, backend: InfluxBackend): Promise<InfluxAnswe
 }
 
 /** A streaming query: stream=sse or ndjson; it continues from token or Last-Event-ID. */
-function stream(asked: Asked, backend: InfluxBackend): InfluxAnswer {
+function stream(asked: ParsedQuery, backend: InfluxBackend): InfluxResponse {
   const { request, parameters, statements, text } = asked;
   const form = parameters.get("stream") ?? "";
   const { streams } = backend;
-  if (!isStreamForm(form) || streams === undefined) {
+  if (!isStreamFormat(form) || streams === undefined) {
     return influxError(400, `invalid stream "${form}": expected sse or ndjson`);
   }
   const last = request.headers["last-event-id"];
@@ -135,7 +135,7 @@ function stream(asked: Asked, backend: InfluxBackend): InfluxAnswer {
     const onChange = (listener: () => void): (() => void) => backend.access.onChange(listener);
     const allowed = iterateWhileAllowed(items, { check, onChange });
     const warnings = items.warnings();
-    return streamAnswer(allowed, { form, unit, clock: streams.clock, warnings });
+    return streamResponse(allowed, { form, unit, clock: streams.clock, warnings });
   } catch (error) {
     if (isCronosError(error, "OVERLOADED")) return influxError(503, error.message);
     if (isCronosError(error, "NOT_FOUND")) return influxError(404, error.message);
@@ -153,7 +153,7 @@ async function drain(events: AsyncIterable<QueryEvent>): Promise<void> {
 }
 
 /** Returns whether the response format needs all rows before it can send its first byte. */
-function isGathered({ request, parameters }: Asked): boolean {
+function isBuffered({ request, parameters }: ParsedQuery): boolean {
   const type = acceptedType(request);
   if (type === "application/x-msgpack") return true;
   const isPretty = request.query.get("pretty") === "true";
@@ -164,32 +164,40 @@ function isGathered({ request, parameters }: Asked): boolean {
  * Waits for the first event, so that an error of the whole query is thrown before the status is
  * sent.
  */
-async function started(events: AsyncGenerator<QueryEvent>): Promise<AsyncIterable<QueryEvent>> {
+async function awaitFirstEvent(
+  events: AsyncGenerator<QueryEvent>,
+): Promise<AsyncIterable<QueryEvent>> {
   const first = await events.next();
   return joined(first.done === true ? [] : [first.value], events);
 }
 
-async function encoded(events: AsyncGenerator<QueryEvent>, asked: Asked): Promise<InfluxAnswer> {
+async function encoded(
+  events: AsyncGenerator<QueryEvent>,
+  asked: ParsedQuery,
+): Promise<InfluxResponse> {
   const { request, parameters } = asked;
   const unit = epochUnit(parameters.get("epoch"));
   const type = acceptedType(request);
   if (type === "application/x-msgpack") {
-    return packed({ type, body: await msgpackBytes(events, unit) }, request);
+    return compressedResponse({ type, body: await encodeMsgpack(events, unit) }, request);
   }
   if (type === "text/csv") {
-    const pieces = gathered(csvText(await started(events), unit));
-    return packed({ type, body: Readable.from(pieces) }, request);
+    const pieces = coalesceChunks(encodeCsv(await awaitFirstEvent(events), unit));
+    return compressedResponse({ type, body: Readable.from(pieces) }, request);
   }
   if (parameters.get("chunked") === "true") {
-    return packed({ type, body: Readable.from(jsonChunks(await started(events), unit)) }, request);
+    return compressedResponse(
+      { type, body: Readable.from(encodeJsonChunks(await awaitFirstEvent(events), unit)) },
+      request,
+    );
   }
-  const document = jsonDocument(events, unit);
-  if (!isGathered(asked)) {
-    return packed({ type, body: await shortOrStream(document) }, request);
+  const document = encodeJsonDocument(events, unit);
+  if (!isBuffered(asked)) {
+    return compressedResponse({ type, body: await shortOrStream(document) }, request);
   }
   let text = "";
   for await (const piece of document) text += piece;
-  return packed({ type, body: indentedJson(text) }, request);
+  return compressedResponse({ type, body: indentedJson(text) }, request);
 }
 
 /**
@@ -215,16 +223,16 @@ async function* joined<T>(taken: readonly T[], rest: AsyncGenerator<T, void>): A
 }
 
 /** Builds the response, compressed with gzip if the client accepts it. */
-function packed(
+function compressedResponse(
   { type, body }: { readonly type: string; readonly body: string | Buffer | Readable },
   request: InfluxRequest,
-): InfluxAnswer {
+): InfluxResponse {
   const headers = { "content-type": type };
   if (!/\bgzip\b/i.test(String(request.headers["accept-encoding"] ?? ""))) {
     return { status: 200, headers, body };
   }
   if (!(body instanceof Readable) && body.length <= GZIP_CHUNK_BYTES) {
-    const bytes = gzipWhole(typeof body === "string" ? Buffer.from(body) : body);
+    const bytes = gzipBuffer(typeof body === "string" ? Buffer.from(body) : body);
     return { status: 200, headers: { ...headers, "content-encoding": "gzip" }, body: bytes };
   }
   const source = body instanceof Readable ? body : Readable.from([body]);

@@ -10,15 +10,15 @@ import { isCronosError } from "../../../base/errors.ts";
 import type { SeriesCaller } from "../../../engine/operations/series-access.ts";
 import { defaultUser } from "../../../engine/auth/users.ts";
 import { admitRequest } from "../admit-request.ts";
-import { httpError, secondsToRetry, shownRequest } from "../http-errors.ts";
+import { httpError, secondsToRetry, requestForLog } from "../http-errors.ts";
 import { isFromConsole } from "../console/page-site.ts";
-import { visitOf } from "../console/visits.ts";
-import { beforeRunning } from "../open-request.ts";
+import { browserContextOf } from "../console/visits.ts";
+import { waitIfPaused } from "../open-request.ts";
 import { hasLargeBody } from "../read-body.ts";
 import { acceptedType } from "./accepted-type.ts";
-import { callerOf } from "./caller.ts";
+import { authenticateCaller } from "./caller.ts";
 import { errorBody } from "./encode-error.ts";
-import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
+import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
 import { INFLUX_BODY_BYTES_MAX, influxError, influxVersion } from "./influx-route.ts";
 import { goJson } from "./go-json.ts";
 import { readOnlyAccess } from "./read-only-access.ts";
@@ -75,22 +75,25 @@ function addRoutes(
     onRequest: (request, _reply, done) => {
       const route = hasLargeBody(request.headers) ? routeOf(routes, request) : undefined;
       if (route === undefined || route.isOpen === true) return done();
-      callerOf(requestOf(request, new Cancellation()), backend.access).then(() => done(), done);
+      authenticateCaller(requestOf(request, new Cancellation()), backend.access).then(
+        () => done(),
+        done,
+      );
     },
     // The framework would watch the response stream if the handler returned a promise.
     handler: (request, reply) => {
-      answerOf(reply, routes, options)
+      handleRequest(reply, routes, options)
         .then((answer) => void send(request, reply, answer))
         .catch((thrown: unknown) => void sendError(thrown, reply, options));
     },
   });
 }
 
-async function answerOf(
+async function handleRequest(
   reply: FastifyReply,
   routes: readonly InfluxRoute[],
   { backend, endless }: InfluxOptions,
-): Promise<InfluxAnswer> {
+): Promise<InfluxResponse> {
   const { request } = reply;
   if (request.method === "OPTIONS") return { status: 200 };
   const route = routeOf(routes, request);
@@ -100,7 +103,7 @@ async function answerOf(
     if (!reply.raw.writableFinished) gone.abort();
   });
   const asked = requestOf(request, gone);
-  const caller = route.isOpen === true ? "nobody" : await callerOf(asked, backend.access);
+  const caller = route.isOpen === true ? "nobody" : await authenticateCaller(asked, backend.access);
   const { limits } = backend;
   if (limits?.isOn === true && caller !== "nobody") {
     const place = { account: caller.account, key: caller.key };
@@ -110,7 +113,7 @@ async function answerOf(
     backend.requests.count(route.counts, senderOf(caller, request.ip));
   }
   const writes = route.reads !== true && !route.methods.includes("GET");
-  const held = route.isOpen !== true && beforeRunning(request, writes);
+  const held = route.isOpen !== true && waitIfPaused(request, writes);
   if (held) await held;
   const answer = await route.handle(Object.assign(asked, { caller }), backendFor(request, backend));
   const { finish } = answer;
@@ -122,7 +125,7 @@ async function answerOf(
 }
 
 function backendFor(request: FastifyRequest, backend: InfluxBackend): InfluxBackend {
-  const readOnly = visitOf(request)?.readOnly;
+  const readOnly = browserContextOf(request)?.readOnly;
   if (readOnly === undefined) return backend;
   return { ...backend, access: readOnlyAccess(backend.access, readOnly) };
 }
@@ -156,12 +159,12 @@ function requestOf(request: FastifyRequest, signal: CancelSignal): Omit<InfluxRe
     body: Buffer.isBuffer(request.body) ? request.body : noBody,
     client: `${request.ip}:${request.socket.remotePort ?? 0}`,
     signal,
-    beforeWriting: () => beforeRunning(request, true),
+    beforeWriting: () => waitIfPaused(request, true),
   };
 }
 
-function send(request: FastifyRequest, reply: FastifyReply, answer: InfluxAnswer): FastifyReply {
-  const { status, headers = {}, body } = withBody(request, answer);
+function send(request: FastifyRequest, reply: FastifyReply, answer: InfluxResponse): FastifyReply {
+  const { status, headers = {}, body } = withErrorBody(request, answer);
   reply.code(status).header("content-type", "application/json");
   const asked = request.headers["x-request-id"] ?? request.headers["request-id"];
   const id = typeof asked === "string" && asked !== "" ? asked : request.id;
@@ -177,7 +180,7 @@ function send(request: FastifyRequest, reply: FastifyReply, answer: InfluxAnswer
 }
 
 /** Encodes the error of a response, if there is one, into its body and headers. */
-function withBody(request: FastifyRequest, answer: InfluxAnswer): InfluxAnswer {
+function withErrorBody(request: FastifyRequest, answer: InfluxResponse): InfluxResponse {
   const { status, error, detail } = answer;
   if (error === undefined) return answer;
   const { type, body } = errorBody(error, acceptedType(request), detail);
@@ -194,7 +197,8 @@ function headerText(text: string): string {
 
 function allowOrigin(request: FastifyRequest, reply: FastifyReply): void {
   const { origin } = request.headers;
-  if (origin === undefined || origin === "" || visitOf(request)?.isStranger === true) return;
+  if (origin === undefined || origin === "" || browserContextOf(request)?.isStranger === true)
+    return;
   reply.header("access-control-allow-origin", origin);
   reply.header("access-control-allow-methods", "DELETE, GET, OPTIONS, POST, PUT");
   reply.header(
@@ -205,7 +209,7 @@ function allowOrigin(request: FastifyRequest, reply: FastifyReply): void {
   reply.header("access-control-expose-headers", "Date, X-InfluxDB-Version, X-InfluxDB-Build");
 }
 
-function notAllowed(routes: readonly InfluxRoute[]): InfluxAnswer {
+function notAllowed(routes: readonly InfluxRoute[]): InfluxResponse {
   const methods = routes.flatMap((route) => route.methods);
   return {
     status: 405,
@@ -220,7 +224,7 @@ function notAllowed(routes: readonly InfluxRoute[]): InfluxAnswer {
 function sendError(thrown: unknown, reply: FastifyReply, { onFault }: InfluxOptions): FastifyReply {
   const { request } = reply;
   const { status, body, fault } = httpError(thrown);
-  if (fault !== undefined) onFault(fault, shownRequest(request));
+  if (fault !== undefined) onFault(fault, requestForLog(request));
   const isLongBody = status === 413 && !isCronosError(thrown);
   const text = isLongBody ? "Request Entity Too Large" : body.error.message;
   if (isCronosError(thrown, "UNAUTHENTICATED") && !isFromConsole(request.headers)) {

@@ -6,7 +6,7 @@ import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { LineWriteRequest } from "../../../engine/series/results/write-service.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import { measurementOfEachLine } from "../../../models/series/lines/line-measurements.ts";
-import { eachInTurns } from "./convert-lines.ts";
+import { forEachTimeSliced } from "./convert-lines.ts";
 import type { InfluxBackend, InfluxRequest } from "./influx-route.ts";
 import type { WriteOutcome } from "../../../models/series/lines/write-report.ts";
 
@@ -24,7 +24,7 @@ export async function storeLines(
     const note = (name: string): void => {
       if (measurements.size === 0 && !pattern.matches(name)) measurements.add(name);
     };
-    await eachInTurns(measurementOfEachLine(lines), note, signal);
+    await forEachTimeSliced(measurementOfEachLine(lines), note, signal);
   }
   access.authorizeWrite(caller, { database, lines, client, measurements });
   if (caller !== "nobody") limits?.admitPoints(caller, database, lines);
@@ -32,7 +32,7 @@ export async function storeLines(
 }
 
 /** Works like storeLines(), but creates a missing database if the caller is an administrator. */
-export async function storeCreating(
+export async function storeLinesCreatingDatabase(
   wanted: LineWriteRequest,
   request: InfluxRequest,
   backend: InfluxBackend,

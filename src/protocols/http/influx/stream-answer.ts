@@ -19,20 +19,20 @@ import type { StreamItem } from "../../../engine/series/standing/query-stream.ts
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { startHeartbeat } from "../heartbeat.ts";
-import { jsonText, seriesJson } from "./encode-json.ts";
-import type { InfluxAnswer } from "./influx-route.ts";
+import { goJsonString, seriesJson } from "./encode-json.ts";
+import type { InfluxResponse } from "./influx-route.ts";
 
 /** The amount of text buffered for a client before backpressure applies. */
 const WAITING_CHARS_MAX = 64 * 1024;
 
-export type StreamForm = "sse" | "ndjson";
+export type StreamFormat = "sse" | "ndjson";
 
-export function isStreamForm(text: string): text is StreamForm {
+export function isStreamFormat(text: string): text is StreamFormat {
   return text === "sse" || text === "ndjson";
 }
 
-export interface StreamAnswerOptions {
-  readonly form: StreamForm;
+export interface StreamResponseOptions {
+  readonly form: StreamFormat;
   /** The time unit in nanoseconds, or undefined for RFC 3339 times. */
   readonly unit: bigint | undefined;
   readonly clock: Clock;
@@ -43,10 +43,10 @@ export interface StreamAnswerOptions {
 /** A cache of encoded chunks by time unit, shared by all clients that receive the same chunk. */
 const texts = new WeakMap<SeriesChunk, Map<bigint | undefined, string>>();
 
-export function streamAnswer(
+export function streamResponse(
   items: AsyncIterableIterator<StreamItem>,
-  { form, unit, clock, warnings }: StreamAnswerOptions,
-): InfluxAnswer {
+  { form, unit, clock, warnings }: StreamResponseOptions,
+): InfluxResponse {
   const body = new PassThrough({ highWaterMark: WAITING_CHARS_MAX });
   const heart = startHeartbeat(body, clock, form === "sse" ? ": still here\n\n" : "\n");
   const finish = (): void => void items.return?.();
@@ -78,7 +78,7 @@ async function writeItems(
   try {
     for await (const item of items) {
       if (body.destroyed) break;
-      if (!body.write(textOf(item))) await roomIn(body);
+      if (!body.write(textOf(item))) await waitForDrain(body);
     }
     return undefined;
   } catch (thrown) {
@@ -87,7 +87,7 @@ async function writeItems(
   }
 }
 
-function itemText(item: StreamItem, form: StreamForm, unit: bigint | undefined): string {
+function itemText(item: StreamItem, form: StreamFormat, unit: bigint | undefined): string {
   const { token } = item;
   if (item.kind === "gap") {
     return form === "sse"
@@ -100,8 +100,8 @@ function itemText(item: StreamItem, form: StreamForm, unit: bigint | undefined):
     : `{"series":[${series}],"token":"${token}"}\n`;
 }
 
-function warningText(warnings: readonly string[], form: StreamForm): string {
-  const messages = warnings.map((text) => `{"level":"warning","text":${jsonText(text)}}`);
+function warningText(warnings: readonly string[], form: StreamFormat): string {
+  const messages = warnings.map((text) => `{"level":"warning","text":${goJsonString(text)}}`);
   const data = `{"messages":[${messages.join(",")}]}`;
   return form === "sse" ? `event: warning\ndata: ${data}\n\n` : `${data}\n`;
 }
@@ -111,14 +111,14 @@ function seriesText(chunk: SeriesChunk, unit: bigint | undefined): string {
   return getOrCreate(known, unit, () => seriesJson(chunk, unit));
 }
 
-function lastText(failure: string | undefined, form: StreamForm): string {
-  const data = failure === undefined ? "{}" : `{"error":${jsonText(failure)}}`;
+function lastText(failure: string | undefined, form: StreamFormat): string {
+  const data = failure === undefined ? "{}" : `{"error":${goJsonString(failure)}}`;
   if (form === "sse") return `event: end\ndata: ${data}\n\n`;
   return failure === undefined ? "" : `${data}\n`;
 }
 
 /** Resolves when the stream accepts more, or is closed. */
-function roomIn(stream: PassThrough): Promise<void> {
+function waitForDrain(stream: PassThrough): Promise<void> {
   if (stream.destroyed) return Promise.resolve();
   return new Promise((resolve) => {
     const done = (): void => {

@@ -2,11 +2,11 @@
 import { isCronosError } from "../../../base/errors.ts";
 import { plainLines } from "../../../models/series/lines/plain-lines.ts";
 import type { RefusedLine, WriteOutcome } from "../../../models/series/lines/write-report.ts";
-import { eachInTurns } from "./convert-lines.ts";
-import type { InfluxAnswer, InfluxRoute } from "./influx-route.ts";
+import { forEachTimeSliced } from "./convert-lines.ts";
+import type { InfluxResponse, InfluxRoute } from "./influx-route.ts";
 import { influxError } from "./influx-route.ts";
-import { storeCreating } from "./store-lines.ts";
-import { unpacked } from "./write-routes.ts";
+import { storeLinesCreatingDatabase } from "./store-lines.ts";
+import { decompressBody } from "./write-routes.ts";
 
 /**
  * The maximum length of a rejected line (in bytes) and of its error (in characters) in the
@@ -24,7 +24,7 @@ const precisions: ReadonlyMap<string, string> = new Map([
   ["second", "s"],
 ]);
 
-export const writeLpRoute: InfluxRoute = {
+export const writeV3Route: InfluxRoute = {
   methods: ["POST"],
   path: "/api/v3/write_lp",
   counts: "writes",
@@ -41,13 +41,13 @@ export const writeLpRoute: InfluxRoute = {
       const isFlag = ["true", "false", undefined].includes(query.get(name));
       if (!isFlag) return invalid(query, name, "true or false");
     }
-    const body = await unpacked(request);
+    const body = await decompressBody(request);
     if (!Buffer.isBuffer(body)) return body;
     const lines = plainLines(body);
     const isAllOrNothing = query.get("accept_partial") === "false";
     const wanted = { database, policy: policy.join("/"), precision, lines, isAllOrNothing };
     try {
-      const outcome = await storeCreating(wanted, request, backend);
+      const outcome = await storeLinesCreatingDatabase(wanted, request, backend);
       if (outcome.message === undefined) return { status: 204 };
       return await refusal(lines, outcome, isAllOrNothing);
     } catch (error) {
@@ -57,7 +57,11 @@ export const writeLpRoute: InfluxRoute = {
   },
 };
 
-function invalid(query: ReadonlyMap<string, string>, name: string, expected: string): InfluxAnswer {
+function invalid(
+  query: ReadonlyMap<string, string>,
+  name: string,
+  expected: string,
+): InfluxResponse {
   const shown = JSON.stringify(query.get(name)?.slice(0, 100));
   return influxError(400, `invalid ${name} ${shown}: expected ${expected}`);
 }
@@ -69,9 +73,9 @@ async function refusal(
   lines: Buffer,
   { refusedLines = [], stored = 0, dropped = 0, unreadable = 0 }: WriteOutcome,
   isAllOrNothing: boolean,
-): Promise<InfluxAnswer> {
+): Promise<InfluxResponse> {
   const data: object[] = [];
-  await eachInTurns(lineErrors(lines, refusedLines), (error) => data.push(error));
+  await forEachTimeSliced(lineErrors(lines, refusedLines), (error) => data.push(error));
   if (isAllOrNothing && stored === 0) {
     return { status: 400, body: { error: "parsing failed for write_lp endpoint", data: data[0] } };
   }

@@ -7,11 +7,11 @@ import { gunzip } from "node:zlib";
 import { systemCode } from "../../../base/any-realm.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { productVersion } from "../../../base/product-version.ts";
-import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
-import { linesOfJson } from "./json-points.ts";
+import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
+import { jsonToLineProtocol } from "./json-points.ts";
 import { influxError, influxVersion } from "./influx-route.ts";
-import { convertLines, LINES_BYTES_MAX } from "./convert-lines.ts";
-import type { LineSteps } from "./convert-lines.ts";
+import { collectLines, LINE_PROTOCOL_BYTES_MAX } from "./convert-lines.ts";
+import type { LineGenerator } from "./convert-lines.ts";
 import { storeLines } from "./store-lines.ts";
 
 const consistencies: ReadonlySet<string> = new Set(["", "any", "one", "quorum", "all"]);
@@ -23,7 +23,7 @@ const precisionsV2: ReadonlyMap<string, string> = new Map([
   ["s", "s"],
 ]);
 
-const noContent: InfluxAnswer = { status: 204 };
+const noContent: InfluxResponse = { status: 204 };
 
 interface WriteTarget {
   readonly database: string;
@@ -82,7 +82,7 @@ const writeJson: InfluxRoute = {
     const { params, query } = request;
     const target = { database: params["db"] ?? "", policy: "", precision: "n" };
     const unit = query.get("time_precision") ?? "";
-    const read = (body: Buffer): LineSteps => linesOfJson(body, unit);
+    const read = (body: Buffer): LineGenerator => jsonToLineProtocol(body, unit);
     const answer = await writeTo(target, request, { ...backend, read });
     return answer.status === 204 ? { status: 200 } : answer;
   },
@@ -92,15 +92,15 @@ const writeJson: InfluxRoute = {
 async function writeTo(
   target: WriteTarget,
   request: InfluxRequest,
-  { read, ...backend }: InfluxBackend & { readonly read?: (body: Buffer) => LineSteps },
-): Promise<InfluxAnswer> {
+  { read, ...backend }: InfluxBackend & { readonly read?: (body: Buffer) => LineGenerator },
+): Promise<InfluxResponse> {
   const consistency = request.query.get("consistency") ?? "";
   if (!consistencies.has(consistency.toLowerCase())) {
     return influxError(400, "invalid consistency level");
   }
-  const body = await unpacked(request);
+  const body = await decompressBody(request);
   if (!Buffer.isBuffer(body)) return body;
-  const lines = read === undefined ? body : await convertLines(read(body), request.signal);
+  const lines = read === undefined ? body : await collectLines(read(body), request.signal);
   return writeLines({ ...target, lines }, request, backend);
 }
 
@@ -108,18 +108,18 @@ async function writeLines(
   target: WriteTarget & { readonly lines: Buffer },
   request: InfluxRequest,
   backend: InfluxBackend,
-): Promise<InfluxAnswer> {
+): Promise<InfluxResponse> {
   try {
     const wanted = { ...target, isStrict: true, isUnordered: true };
     const { message } = await storeLines(wanted, request, backend);
     return message === undefined ? noContent : influxError(400, message);
   } catch (error) {
-    return writeError(error, target.database);
+    return writeErrorResponse(error, target.database);
   }
 }
 
 /** Telegraf matches on these texts, and on status 500 for an unknown policy. */
-export function writeError(error: unknown, database: string): InfluxAnswer {
+export function writeErrorResponse(error: unknown, database: string): InfluxResponse {
   if (isCronosError(error, "INVALID_ARGUMENT") && typeof error.details["detail"] === "string") {
     return { ...influxError(400, error.message), detail: error.details["detail"] };
   }
@@ -133,7 +133,10 @@ export function writeError(error: unknown, database: string): InfluxAnswer {
 const unpack = promisify(gunzip);
 
 /** Returns the decompressed body, or an error response if it cannot be decompressed. */
-export async function unpacked({ body, headers }: InfluxRequest): Promise<Buffer | InfluxAnswer> {
+export async function decompressBody({
+  body,
+  headers,
+}: InfluxRequest): Promise<Buffer | InfluxResponse> {
   const encoding = String(headers["content-encoding"] ?? "identity").toLowerCase();
   // Also check for gzip's magic bytes, because some clients compress without setting
   // Content-Encoding. No valid text starts with them.
@@ -141,7 +144,7 @@ export async function unpacked({ body, headers }: InfluxRequest): Promise<Buffer
   if (!isPacked && encoding === "identity") return body;
   if (!isPacked) return influxError(415, `Content-Encoding must be gzip: got ${encoding}`);
   try {
-    return await unpack(body, { maxOutputLength: LINES_BYTES_MAX });
+    return await unpack(body, { maxOutputLength: LINE_PROTOCOL_BYTES_MAX });
   } catch (error) {
     const code = systemCode(error);
     if (code === "ERR_BUFFER_TOO_LARGE") return influxError(413, "Request Entity Too Large");

@@ -4,14 +4,14 @@ import type { EventState } from "../../../engine/events/events-api.ts";
 import type { EventFilter } from "../../../engine/monitor/filter.ts";
 import { unfinishedStates } from "../../../engine/monitor/bulk-task.ts";
 import { eventStates } from "../../../models/events/monitor/event-scan.ts";
-import { eventId, time, toMs } from "../event-json.ts";
+import { eventId, timeSchema, toMs } from "../event-json.ts";
 import { integer, optional, record, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
 
 const TEXT_CHARS_MAX = 1000;
 
 /** Aliases that a filter may use for one or more event states. */
-const stateWords: Readonly<Record<string, readonly EventState[]>> = {
+const stateAliases: Readonly<Record<string, readonly EventState[]>> = {
   unfinished: unfinishedStates,
   waiting: ["ready", "retrying"],
   due: ["pending"],
@@ -23,7 +23,7 @@ const text = (description: string) => {
   return optional(string({ description, minLength: 1, maxLength: TEXT_CHARS_MAX }));
 };
 
-export const contentFields = {
+export const contentFilterFields = {
   id: optional(eventId),
   prefix: text("Ids that start with this text"),
   meta: optional(
@@ -35,36 +35,39 @@ export const contentFields = {
 };
 
 export const stateField = text(
-  `Any of these, with commas between: ${[...eventStates, ...Object.keys(stateWords)].join(", ")}`,
+  `Any of these, with commas between: ${[...eventStates, ...Object.keys(stateAliases)].join(", ")}`,
 );
 
-export const errorFields = {
+export const errorFilterFields = {
   error: text("Last error, where * stands for any text and ? for one character"),
   pattern: optional(string({ description: "As in the list of errors", maxLength: TEXT_CHARS_MAX })),
 };
 
-export function timeFields(what: string) {
-  return { from: optional(time(`${what} at or after`)), to: optional(time(`${what} before`)) };
+export function timeRangeFields(what: string) {
+  return {
+    from: optional(timeSchema(`${what} at or after`)),
+    to: optional(timeSchema(`${what} before`)),
+  };
 }
 
 export const payloadBytesMax = optional(
   integer({ description: "Truncate payloads to this many bytes; default: no limit", minimum: 0 }),
 );
 
-interface Spelled {
+interface RawFilter {
   readonly state?: string;
-  readonly from?: ValueOf<ReturnType<typeof time>>;
-  readonly to?: ValueOf<ReturnType<typeof time>>;
+  readonly from?: ValueOf<ReturnType<typeof timeSchema>>;
+  readonly to?: ValueOf<ReturnType<typeof timeSchema>>;
 }
 
 /**
  * Converts a filter's states and times to the engine's types. `place` prefixes the field names in
  * error messages.
  */
-export function filterOf<Fields extends Spelled>(
+export function parseEventFilter<Fields extends RawFilter>(
   { state, from, to, ...rest }: Fields,
   place: string,
-): Omit<Fields, keyof Spelled> & Pick<EventFilter, "states" | "from" | "to"> {
+): Omit<Fields, keyof RawFilter> & Pick<EventFilter, "states" | "from" | "to"> {
   return {
     ...rest,
     states: state === undefined ? undefined : statesOf(state, `${place}.state`),
@@ -78,11 +81,11 @@ function statesOf(list: string, field: string): EventState[] {
     const word = given.trim().toLowerCase();
     const state = eventStates.find((each) => each === word);
     if (state !== undefined) return [state];
-    if (Object.hasOwn(stateWords, word)) return stateWords[word] ?? [];
+    if (Object.hasOwn(stateAliases, word)) return stateAliases[word] ?? [];
     throw invalid(
       field,
       given,
-      `one of ${[...eventStates, ...Object.keys(stateWords)].join(", ")}`,
+      `one of ${[...eventStates, ...Object.keys(stateAliases)].join(", ")}`,
     );
   });
 }

@@ -9,7 +9,7 @@ import { array, boolean, integer, object, oneOf, optional, record, string } from
 const at = (description: string) => optional(integer({ description: `${description}, Unix ms` }));
 const count = (description: string) => optional(integer({ description }));
 
-export const state = oneOf(eventStates);
+export const eventStateSchema = oneOf(eventStates);
 
 const backlogFields = {
   waiting: count("Due events that no consumer has received"),
@@ -20,7 +20,7 @@ const backlogFields = {
 };
 
 /** The status fields that GET responses add to a topic. */
-export const topicStandingFields = {
+export const topicStatusFields = {
   ...backlogFields,
   nextDueAt: at("When the next pending event is due"),
   shard: count("With several shards: the one that has the topic, or its first partition"),
@@ -45,7 +45,7 @@ const Member = object({
   lastAckAt: at("When it last acknowledged"),
 });
 
-export const groupStandingFields = {
+export const groupStatusFields = {
   ...backlogFields,
   oldestDueAts: optional(record(integer(), { description: "The same by partition" })),
   totals: optional(
@@ -100,7 +100,7 @@ export const NoticeBody = object(
 
 const GroupState = object({
   group: string(),
-  state,
+  state: eventStateSchema,
   failures: count("Failed attempts"),
   lastError: optional(string()),
   stack: optional(string({ description: "Stack trace of a dead letter's last error" })),
@@ -110,7 +110,7 @@ const GroupState = object({
   startedAt: attemptFields.startedAt,
 });
 
-export const lifeFields = {
+export const lifecycleFields = {
   state: oneOf([...eventStates, "cancelled", "removed"]),
   dueAt: at("When it is or was due"),
   groups: array(GroupState),
@@ -126,7 +126,7 @@ export const searchFields = {
   }),
 };
 
-export function lifeJson(
+export function lifecycleJson(
   { whereabouts, history }: EventDetails,
   event: { topic: string; id: string },
 ): object {
@@ -153,7 +153,7 @@ export function lifeJson(
  * Converts a listed event to JSON. A truncated payload is cut back to a character boundary, so that
  * it remains valid UTF-8.
  */
-export function listedJson<Event extends StoredEvent>(item: WithPayloadSize<Event>): object {
+export function listedEventJson<Event extends StoredEvent>(item: WithPayloadSize<Event>): object {
   const { payload, ...rest } = item;
   const isCut = payload.length > 0 && payload.length < item.payloadBytes;
   const whole = isCut ? payload.subarray(0, wholeCharactersEnd(payload)) : payload;

@@ -6,11 +6,11 @@ import { PassThrough } from "node:stream";
 import type { Monitor } from "../../../engine/monitor/monitor.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { startHeartbeat } from "../heartbeat.ts";
-import type { RouteAnswer } from "../route.ts";
+import type { RouteResult } from "../route.ts";
 
 const waitingBytesMax = 256 * 1024;
 
-export function noticeStream(monitor: Monitor, topic: string, clock: Clock): RouteAnswer {
+export function noticeStream(monitor: Monitor, topic: string, clock: Clock): RouteResult {
   const body = new PassThrough({ highWaterMark: waitingBytesMax });
   let missed = 0;
   const finish = (): void => {

@@ -3,9 +3,9 @@ import { CronosError } from "../../../base/errors.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { eventId, topicName } from "../event-json.ts";
 import { monitorOf } from "../monitor/monitor-of.ts";
-import { json, ok, queriesPath, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, queriesPath, route, routeGroup } from "../route.ts";
 import { array, integer, object, optional, string } from "../schema.ts";
-import { after, limit, next } from "./event-routes.ts";
+import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
 import { groupName } from "./group-routes.ts";
 
 const QUERIES_MAX = 1000;
@@ -33,10 +33,12 @@ const listChanges = route({
     topic: optional(topicName),
     group: optional(groupName),
     id: optional(eventId),
-    limit: optional(limit),
-    after: optional(after),
+    limit: optional(pageLimit),
+    after: optional(afterToken),
   }),
-  responses: { 200: json("A page", object({ changes: array(Change), next: optional(next) })) },
+  responses: {
+    200: jsonResponse("A page", object({ changes: array(Change), next: optional(nextToken) })),
+  },
   async handle({ query }, backend) {
     const page = await monitorOf(backend).changes(query);
     const changes = page.changes.map(({ time, user, operation, topic, group, ids, detail }) => {
@@ -65,7 +67,10 @@ const listQueries = route({
   tag: "Time series",
   summary: "Running time-series queries, with user and client, oldest first",
   responses: {
-    200: json("Own queries, and those on readable databases", object({ queries: array(Query) })),
+    200: jsonResponse(
+      "Own queries, and those on readable databases",
+      object({ queries: array(Query) }),
+    ),
   },
   async handle(_request, { queries: registry, asker, clock }) {
     if (registry === undefined) {

@@ -9,11 +9,11 @@ import type {
   DocumentBindings,
 } from "../../../engine/documents/bindings/document-bindings.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
-import { asBody } from "../documents/document-schemas.ts";
+import { toBodySchema } from "../documents/document-schemas.ts";
 import { bindingsOf, documentsOf } from "../documents/http-documents.ts";
-import type { CallersDocuments } from "../documents/http-documents.ts";
+import type { ScopedDocuments } from "../documents/http-documents.ts";
 import { RequestFields } from "../documents/request-fields.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, object, optional, string } from "../schema.ts";
 
 const path = "/api/v1/bindings/{name}";
@@ -61,7 +61,7 @@ const Binding = object(
   { title: "Binding" },
 );
 
-function shown(binding: BindingInfo): object {
+function bindingJson(binding: BindingInfo): object {
   const { filter, update, isUpsert, isMulti, ...others } = binding;
   const change = { filter: plain(filter), update: plain(update), upsert: isUpsert, multi: isMulti };
   return { ...others, ...change };
@@ -76,11 +76,13 @@ const listBindings = route({
   path: "/api/v1/bindings",
   operation: documentOperations.list,
   summary: "The bindings of the namespace's topics to buckets",
-  responses: { 200: json("In the order of their names", object({ bindings: array(Binding) })) },
+  responses: {
+    200: jsonResponse("In the order of their names", object({ bindings: array(Binding) })),
+  },
   async handle(_request, backend) {
     const place = documentsOf(backend);
     const bindings = await place.settled(bindingsOf(backend).list(place.context));
-    return ok({ bindings: bindings.map(shown) });
+    return ok({ bindings: bindings.map(bindingJson) });
   },
 });
 
@@ -89,9 +91,9 @@ const putBinding = route({
   path,
   summary: "Make due events of a topic write documents, each exactly once",
   params,
-  body: asBody(bodyFields, "NewBinding"),
+  body: toBodySchema(bodyFields, "NewBinding"),
   bodyForm: "text",
-  responses: { 200: json("The binding", Binding) },
+  responses: { 200: jsonResponse("The binding", Binding) },
   async handle({ params: { name }, body }, backend) {
     const place = documentsOf(backend);
     const bindings = bindingsOf(backend);
@@ -104,8 +106,8 @@ const putBinding = route({
       isUpdate: request.update !== undefined,
     };
     place.requireAll(bindingAccessRequests(places));
-    requireOld(place, bindings, name);
-    return ok(shown(await place.written(() => bindings.put(place.context, request))));
+    authorizeExisting(place, bindings, name);
+    return ok(bindingJson(await place.written(() => bindings.put(place.context, request))));
   },
 });
 
@@ -113,7 +115,11 @@ const putBinding = route({
  * Checks that the caller may write to the bucket of an existing binding, which is required to
  * replace or delete the binding. Returns false if it does not exist.
  */
-function requireOld(place: CallersDocuments, bindings: DocumentBindings, name: string): boolean {
+function authorizeExisting(
+  place: ScopedDocuments,
+  bindings: DocumentBindings,
+  name: string,
+): boolean {
   const binding = bindings.list(place.context).find((each) => each.name === name);
   if (binding === undefined) return false;
   const { bucket, namespace = place.caller.namespace } = binding;
@@ -140,11 +146,11 @@ const deleteBinding = route({
   path,
   summary: "Delete a binding; the documents that it wrote remain",
   params,
-  responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: { name } }, backend) {
     const place = documentsOf(backend);
     const bindings = bindingsOf(backend);
-    if (!requireOld(place, bindings, name)) return ok({ deleted: false });
+    if (!authorizeExisting(place, bindings, name)) return ok({ deleted: false });
     return ok({ deleted: await place.settled(bindings.delete(place.context, name)) });
   },
 });

@@ -12,10 +12,15 @@ import type {
 } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { defaultName } from "../../../models/documents/define-index.ts";
-import { asBody, bucketName, bucketParams, IndexState } from "../documents/document-schemas.ts";
+import {
+  toBodySchema,
+  bucketName,
+  bucketParams,
+  IndexState,
+} from "../documents/document-schemas.ts";
 import { documentsOf } from "../documents/http-documents.ts";
 import { RequestFields } from "../documents/request-fields.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 
 const bucketPath = "/api/v1/buckets/{bucket}";
@@ -43,7 +48,7 @@ const bucketFields = {
 
 const Bucket = object(bucketFields, { title: "Bucket" });
 
-function shown({ name, options }: BucketInfo): object {
+function bucketJson({ name, options }: BucketInfo): object {
   const { validator, validationLevel, validationAction, collation } = options;
   return {
     name,
@@ -63,11 +68,13 @@ const listBuckets = route({
   path: "/api/v1/buckets",
   operation: documentOperations.list,
   summary: "The buckets of the namespace",
-  responses: { 200: json("In the order of their names", object({ buckets: array(Bucket) })) },
+  responses: {
+    200: jsonResponse("In the order of their names", object({ buckets: array(Bucket) })),
+  },
   async handle(_request, backend) {
     const place = documentsOf(backend);
     const buckets = await place.settled(place.documents.listBuckets(place.context));
-    return ok({ buckets: buckets.filter(({ isRemoved }) => !isRemoved).map(shown) });
+    return ok({ buckets: buckets.filter(({ isRemoved }) => !isRemoved).map(bucketJson) });
   },
 });
 
@@ -78,7 +85,7 @@ const getBucket = route({
   summary: "One bucket with its size",
   params: bucketParams,
   responses: {
-    200: json(
+    200: jsonResponse(
       "The bucket",
       object(
         {
@@ -100,7 +107,13 @@ const getBucket = route({
     const { documents, bytes } = await place.settled(service.stats(context, bucket));
     const { shards, key } = found.layout;
     const where = backend.shards !== undefined && { shards };
-    return ok({ ...shown(found), documents, bytes, ...where, shardKey: key && [...key.keys()] });
+    return ok({
+      ...bucketJson(found),
+      documents,
+      bytes,
+      ...where,
+      shardKey: key && [...key.keys()],
+    });
   },
 });
 
@@ -115,10 +128,10 @@ const configureBucket = route({
   operation: documentOperations.create,
   summary: "Create a bucket, or change how its documents are validated",
   params: bucketParams,
-  body: asBody(optionFields, "BucketOptions"),
+  body: toBodySchema(optionFields, "BucketOptions"),
   isBodyOptional: true,
   bodyForm: "text",
-  responses: { 200: json("The bucket", Bucket) },
+  responses: { 200: jsonResponse("The bucket", Bucket) },
   async handle({ params: { bucket }, body }, backend) {
     const place = documentsOf(backend);
     const options = optionsIn(RequestFields.ofBody(body, Object.keys(optionFields)));
@@ -128,7 +141,7 @@ const configureBucket = route({
       if (before === undefined) documents.createBucket(context, bucket, options);
       else change(before);
     });
-    return ok(shown(documents.findBucket(context, bucket) as BucketInfo));
+    return ok(bucketJson(documents.findBucket(context, bucket) as BucketInfo));
 
     function change(before: BucketInfo): void {
       const { collation, ...others } = options;
@@ -145,13 +158,13 @@ const configureBucket = route({
 function optionsIn(fields: RequestFields): BucketOptions {
   return {
     validator: fields.document("validator"),
-    validationLevel: oneIn(fields, "validationLevel", levels),
-    validationAction: oneIn(fields, "validationAction", actions),
+    validationLevel: enumField(fields, "validationLevel", levels),
+    validationAction: enumField(fields, "validationAction", actions),
     collation: fields.document("collation"),
   };
 }
 
-function oneIn<T extends string>(
+function enumField<T extends string>(
   fields: RequestFields,
   name: string,
   known: readonly T[],
@@ -168,7 +181,7 @@ const dropBucket = route({
   operation: documentOperations.drop,
   summary: "Delete a bucket with its documents and indexes",
   params: bucketParams,
-  responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: { bucket } }, backend) {
     const place = documentsOf(backend);
     return ok({ deleted: await place.settled(place.documents.dropBucket(place.context, bucket)) });
@@ -181,15 +194,17 @@ const listIndexes = route({
   operation: documentOperations.listIndexes,
   summary: "The indexes of a bucket, with their build progress",
   params: bucketParams,
-  responses: { 200: json("Excludes the _id index", object({ indexes: array(IndexState) })) },
+  responses: {
+    200: jsonResponse("Excludes the _id index", object({ indexes: array(IndexState) })),
+  },
   async handle({ params: { bucket } }, backend) {
     const place = documentsOf(backend);
     const indexes = await place.settled(place.documents.listIndexes(place.context, bucket));
-    return ok({ indexes: indexes.map(shownIndex) });
+    return ok({ indexes: indexes.map(indexJson) });
   },
 });
 
-function shownIndex(index: IndexInfo): object {
+function indexJson(index: IndexInfo): object {
   const { name, key, state, progress, expireAfterSeconds, error } = index;
   return {
     name,
@@ -228,9 +243,9 @@ const createIndex = route({
   query: object({
     wait: optional(boolean({ description: "false: it is built in the background" })),
   }),
-  body: asBody(indexFields, "NewIndex"),
+  body: toBodySchema(indexFields, "NewIndex"),
   bodyForm: "text",
-  responses: { 201: json("Its name", object({ name: string() })) },
+  responses: { 201: jsonResponse("Its name", object({ name: string() })) },
   async handle({ params: { bucket }, query: { wait = true }, body }, backend) {
     const place = documentsOf(backend);
     const index = indexIn(RequestFields.ofBody(body, Object.keys(indexFields)));
@@ -262,7 +277,7 @@ const dropIndex = route({
   operation: documentOperations.dropIndex,
   summary: "Delete an index",
   params: object({ bucket: bucketName, name: string({ minLength: 1 }) }),
-  responses: { 200: json("It existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponse("It existed", object({ deleted: boolean() })) },
   async handle({ params: { bucket, name } }, backend) {
     const place = documentsOf(backend);
     // The engine would treat "*" as a request to drop all indexes.

@@ -4,7 +4,7 @@ import { invalid } from "../../../base/invalid-argument.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import type { Words } from "../../resp/lone-commands.ts";
 import { base64Bytes } from "../event-json.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { anything, array, object } from "../schema.ts";
 
 const WORDS_MAX = 10_000;
@@ -25,7 +25,7 @@ const runCommand = route({
     }),
   }),
   responses: {
-    200: json(
+    200: jsonResponse(
       "The reply, or the list of them",
       object({
         reply: anything({

@@ -3,9 +3,9 @@
  */
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { DeadLetterBody, deadLetterJson, eventId, topicName } from "../event-json.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { array, integer, object, optional } from "../schema.ts";
-import { after, limit, next } from "./event-routes.ts";
+import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
 import { groupName } from "./group-routes.ts";
 
 const selectedIdsMax = 10_000;
@@ -25,9 +25,16 @@ const listDeadLetters = route({
   operation: eventOperations.listDeadLetters,
   summary: "Dead letters with payload, attempts and last error",
   params,
-  query: object({ group: optional(groupName), limit: optional(limit), after: optional(after) }),
+  query: object({
+    group: optional(groupName),
+    limit: optional(pageLimit),
+    after: optional(afterToken),
+  }),
   responses: {
-    200: json("A page", object({ items: array(DeadLetterBody), next: optional(next) })),
+    200: jsonResponse(
+      "A page",
+      object({ items: array(DeadLetterBody), next: optional(nextToken) }),
+    ),
   },
   async handle({ params: { topic }, query }, { events }) {
     const { items, ...rest } = await events.listDeadLetters({ topic, ...query });
@@ -43,7 +50,7 @@ const redriveDeadLetters = route({
   params,
   body: Selector,
   isBodyOptional: true,
-  responses: { 200: json("How many", object({ redriven: integer() })) },
+  responses: { 200: jsonResponse("How many", object({ redriven: integer() })) },
   async handle({ params: { topic }, body }, { events }) {
     return ok({ redriven: await events.redriveDeadLetters({ topic, ...body }) });
   },
@@ -56,7 +63,7 @@ const purgeDeadLetters = route({
   summary: "Delete dead letters",
   params,
   body: Selector,
-  responses: { 200: json("How many", object({ purged: integer() })) },
+  responses: { 200: jsonResponse("How many", object({ purged: integer() })) },
   async handle({ params: { topic }, body }, { events }) {
     return ok({ purged: await events.purgeDeadLetters({ topic, ...body }) });
   },

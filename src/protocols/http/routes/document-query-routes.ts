@@ -12,43 +12,43 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import type { OperationArguments, Operation } from "../../../engine/operations/operation.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { isReplacement } from "../../../mql/update/compile-update.ts";
-import { answerWith, plainJson } from "../documents/document-answer.ts";
+import { documentResponse, jsonContentType } from "../documents/document-answer.ts";
 import {
-  asBody,
+  toBodySchema,
   bucketParams,
   Document,
   filterFields,
   findFields,
-  formFields,
-  jsonStyle,
-  Matched,
-  objectNames,
-  optionFields,
-  styleOf,
+  formatFields,
+  jsonStyleFields,
+  UpdateResultSchema,
+  jsonFieldNames,
+  queryOptionFields,
+  jsonStyleOf,
 } from "../documents/document-schemas.ts";
-import { ndjson, streamDocuments } from "../documents/document-stream.ts";
+import { ndjsonContentType, streamDocuments } from "../documents/document-stream.ts";
 import { documentsOf } from "../documents/http-documents.ts";
-import type { CallersDocuments } from "../documents/http-documents.ts";
+import type { ScopedDocuments } from "../documents/http-documents.ts";
 import type { PagedQuery } from "../documents/held-cursors.ts";
 import { RequestFields } from "../documents/request-fields.ts";
-import type { Route, RouteAnswer, Routes } from "../route.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import type { Route, RouteResult, Routes } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { anything, array, boolean, integer, object, optional, string } from "../schema.ts";
 import type { Schema } from "../schema.ts";
-import { next } from "./event-routes.ts";
+import { nextToken } from "./event-routes.ts";
 
 const bucketPath = "/api/v1/buckets/{bucket}";
 
-interface Asked {
+interface QueryRequest {
   readonly bucket: string;
   readonly fields: RequestFields;
   readonly form: { readonly json?: string; readonly format?: string };
   readonly accept: string;
 }
 
-type Answering = (asked: Asked, place: CallersDocuments) => Promise<RouteAnswer>;
+type QueryHandler = (asked: QueryRequest, place: ScopedDocuments) => Promise<RouteResult>;
 
-interface Question {
+interface QueryDefinition {
   readonly name: string;
   readonly operation: Operation;
   readonly argumentsOf?: (fields: RequestFields) => OperationArguments;
@@ -57,11 +57,11 @@ interface Question {
   /** The response format parameters, which are in the URL even for POST. */
   readonly form: Readonly<Record<string, Schema<string>>>;
   readonly responses: Route["responses"];
-  readonly answer: Answering;
+  readonly answer: QueryHandler;
 }
 
 /** Defines a GET route that reads the query's fields from the URL. */
-function asked(path: string, question: Question): Routes {
+function getRoute(path: string, question: QueryDefinition): Routes {
   const { name, operation, argumentsOf, summary, fields, form, responses, answer } = question;
   const served = route({
     method: "GET",
@@ -69,11 +69,11 @@ function asked(path: string, question: Question): Routes {
     operation,
     summary,
     params: bucketParams,
-    query: object({ ...fields, ...form }) as Schema<Asked["form"]>,
+    query: object({ ...fields, ...form }) as Schema<QueryRequest["form"]>,
     responses,
-    argumentsOf: ({ query }) => argumentsOf?.(RequestFields.ofQuery(query, objectNames)) ?? [],
+    argumentsOf: ({ query }) => argumentsOf?.(RequestFields.ofQuery(query, jsonFieldNames)) ?? [],
     async handle({ params: { bucket }, query, accept }, backend) {
-      const given = RequestFields.ofQuery(query, objectNames);
+      const given = RequestFields.ofQuery(query, jsonFieldNames);
       return answer({ bucket, fields: given, form: query, accept }, documentsOf(backend));
     },
   });
@@ -81,7 +81,7 @@ function asked(path: string, question: Question): Routes {
 }
 
 /** Defines a POST route that reads the query's fields from the body. */
-function posted(path: string, question: Question): Routes {
+function postRoute(path: string, question: QueryDefinition): Routes {
   const { name, operation, argumentsOf, summary, fields, form, responses, answer } = question;
   const served = route({
     method: "POST",
@@ -89,8 +89,8 @@ function posted(path: string, question: Question): Routes {
     operation,
     summary,
     params: bucketParams,
-    query: object(form) as Schema<Asked["form"]>,
-    body: asBody(fields, `${name[0]?.toUpperCase()}${name.slice(1)}`),
+    query: object(form) as Schema<QueryRequest["form"]>,
+    body: toBodySchema(fields, `${name[0]?.toUpperCase()}${name.slice(1)}`),
     isBodyOptional: Object.values(fields).every(({ isOptional }) => isOptional === true),
     bodyForm: "text",
     responses,
@@ -104,14 +104,14 @@ function posted(path: string, question: Question): Routes {
 }
 
 /** Defines both routes for a query. `postedName` is the operationId of the POST route. */
-function both(
+function getAndPostRoutes(
   paths: { readonly get: string; readonly post: string; readonly postedName: string },
-  question: Question,
+  question: QueryDefinition,
 ): Routes {
   const summary = `${question.summary}; parameters in the body`;
   return {
-    ...asked(`${bucketPath}/${paths.get}`, question),
-    ...posted(`${bucketPath}/${paths.post}`, { ...question, name: paths.postedName, summary }),
+    ...getRoute(`${bucketPath}/${paths.get}`, question),
+    ...postRoute(`${bucketPath}/${paths.post}`, { ...question, name: paths.postedName, summary }),
   };
 }
 
@@ -141,13 +141,13 @@ const documentsAnswer = {
   200: {
     description: "The documents; one per line in NDJSON. Every page but the last has next",
     content: {
-      "application/json": object({ documents: array(Document), next: optional(next) }).json,
-      [ndjson]: Document.json,
+      "application/json": object({ documents: array(Document), next: optional(nextToken) }).json,
+      [ndjsonContentType]: Document.json,
     },
   },
 };
 
-const find: Answering = async ({ bucket, fields, form, accept }, place) => {
+const find: QueryHandler = async ({ bucket, fields, form, accept }, place) => {
   const after = fields.text("after");
   const pageSize = fields.count("pageSize", 1);
   if ((pageSize ?? after) !== undefined && form.format === "ndjson") {
@@ -162,7 +162,10 @@ const find: Answering = async ({ bucket, fields, form, accept }, place) => {
   if (pageSize !== undefined) {
     return answerPage(place, { bucket, cursor, place, pageSize, ahead: [] }, form);
   }
-  return streamDocuments(place, cursor, { isNdjson: isNdjson(form, accept), style: styleOf(form) });
+  return streamDocuments(place, cursor, {
+    isNdjson: isNdjson(form, accept),
+    style: jsonStyleOf(form),
+  });
 };
 
 /**
@@ -175,56 +178,59 @@ function checkNextPage(fields: RequestFields): void {
   if (other !== undefined) throw invalid(other, undefined, "only pageSize together with after");
 }
 
-function isNdjson({ format }: Asked["form"], accept: string): boolean {
-  return format === undefined ? accept.includes(ndjson) : format === "ndjson";
+function isNdjson({ format }: QueryRequest["form"], accept: string): boolean {
+  return format === undefined ? accept.includes(ndjsonContentType) : format === "ndjson";
 }
 
 async function answerPage(
-  { cursors }: CallersDocuments,
+  { cursors }: ScopedDocuments,
   query: PagedQuery,
-  form: Asked["form"],
-): Promise<RouteAnswer> {
+  form: QueryRequest["form"],
+): Promise<RouteResult> {
   const page = await cursors.page(query);
-  const documents = page.documents.map((each) => printExtendedJson(each, styleOf(form)));
+  const documents = page.documents.map((each) => printExtendedJson(each, jsonStyleOf(form)));
   const rest = page.next === undefined ? "" : `,"next":"${page.next}"`;
   const body = `{"documents":[${documents.join(",")}]${rest}}`;
-  return { status: 200, body, contentType: plainJson };
+  return { status: 200, body, contentType: jsonContentType };
 }
 
-const countAll: Answering = async ({ bucket, fields }, place) => {
+const countAll: QueryHandler = async ({ bucket, fields }, place) => {
   const request = findRequest(bucket, fields);
   return ok({ count: await place.settled(place.documents.count(place.context, request)) });
 };
 
-const distinctValues: Answering = async ({ bucket, fields, form }, place) => {
+const distinctValues: QueryHandler = async ({ bucket, fields, form }, place) => {
   const path = fields.needed("field", fields.text("field"));
   const request = { ...findRequest(bucket, fields), path };
   const values = await place.settled(place.documents.distinct(place.context, request));
-  return answerWith({ values: { values }, ...styleOf(form) });
+  return documentResponse({ values: { values }, ...jsonStyleOf(form) });
 };
 
-const aggregate: Answering = async ({ bucket, fields, form, accept }, place) => {
+const aggregate: QueryHandler = async ({ bucket, fields, form, accept }, place) => {
   const pipeline = fields.needed("pipeline", fields.array("pipeline"));
   if (documentOperations.aggregate.writes([pipeline])) await place.context.room();
   const request = { bucket, pipeline, let: fields.document("let"), ...optionsIn(fields) };
   const cursor = await place.documents.aggregate(place.context, request);
-  return streamDocuments(place, cursor, { isNdjson: isNdjson(form, accept), style: styleOf(form) });
+  return streamDocuments(place, cursor, {
+    isNdjson: isNdjson(form, accept),
+    style: jsonStyleOf(form),
+  });
 };
 
 const queries: Routes = {
-  ...both(
+  ...getAndPostRoutes(
     { get: "documents", post: "find", postedName: "postFind" },
     {
       name: "findDocuments",
       operation: documentOperations.find,
       summary: "Documents that match a filter, as a stream of any length or in pages",
       fields: findFields,
-      form: formFields,
+      form: formatFields,
       responses: documentsAnswer,
       answer: find,
     },
   ),
-  ...both(
+  ...getAndPostRoutes(
     { get: "count", post: "count", postedName: "postCount" },
     {
       name: "countDocuments",
@@ -232,23 +238,23 @@ const queries: Routes = {
       summary: "How many documents match a filter",
       fields: filterFields,
       form: {},
-      responses: { 200: json("The number", object({ count: integer() })) },
+      responses: { 200: jsonResponse("The number", object({ count: integer() })) },
       answer: countAll,
     },
   ),
-  ...both(
+  ...getAndPostRoutes(
     { get: "distinct", post: "distinct", postedName: "postDistinct" },
     {
       name: "distinctValues",
       operation: documentOperations.distinct,
       summary: "The distinct values of a field",
       fields: { field: string({ description: "Its path, such as address.city" }), ...filterFields },
-      form: jsonStyle,
-      responses: { 200: json("The values", object({ values: array(anything()) })) },
+      form: jsonStyleFields,
+      responses: { 200: jsonResponse("The values", object({ values: array(anything()) })) },
       answer: distinctValues,
     },
   ),
-  ...both(
+  ...getAndPostRoutes(
     { get: "aggregate", post: "aggregate", postedName: "postAggregate" },
     {
       name: "aggregateDocuments",
@@ -258,9 +264,9 @@ const queries: Routes = {
       fields: {
         pipeline: string({ description: 'Its stages, such as [{"$match": {"age": 5}}]' }),
         let: optional(string({ description: "Values of variables by their names" })),
-        ...optionFields,
+        ...queryOptionFields,
       },
-      form: formFields,
+      form: formatFields,
       responses: documentsAnswer,
       answer: aggregate,
     },
@@ -273,16 +279,16 @@ const updateFields = {
   multi: optional(boolean({ description: "Change all that match; default true" })),
   upsert: optional(boolean({ description: "Insert a document if none matches" })),
   arrayFilters: optional(array(anything(), { description: "Which items $[name] stands for" })),
-  ...optionFields,
+  ...queryOptionFields,
 };
 
-const updateMany = posted(`${bucketPath}/update`, {
+const updateMany = postRoute(`${bucketPath}/update`, {
   name: "updateDocuments",
   operation: documentOperations.updateMany,
   summary: "Change the documents that match a filter",
   fields: updateFields,
-  form: jsonStyle,
-  responses: { 200: json("What was done", Matched) },
+  form: jsonStyleFields,
+  responses: { 200: jsonResponse("What was done", UpdateResultSchema) },
   async answer({ bucket, fields, form }, place) {
     const update = fields.needed("update", updateIn(fields));
     const isMulti = fields.flag("multi") ?? true;
@@ -299,7 +305,11 @@ const updateMany = posted(`${bucketPath}/update`, {
     const { documents, context } = place;
     const result = await place.written(() => documents.update(context, request));
     const { matched, modified, upsertedId } = result;
-    return answerWith({ values: { upsertedId }, plain: { matched, modified }, ...styleOf(form) });
+    return documentResponse({
+      values: { upsertedId },
+      plain: { matched, modified },
+      ...jsonStyleOf(form),
+    });
   },
 });
 
@@ -318,17 +328,17 @@ function updateIn(fields: RequestFields): BsonDocument | BsonArray | undefined {
   return isArray(update) ? update : fields.document("update");
 }
 
-const deleteMany = posted(`${bucketPath}/delete`, {
+const deleteMany = postRoute(`${bucketPath}/delete`, {
   name: "deleteDocuments",
   operation: documentOperations.deleteMany,
   summary: "Delete the documents that match a filter",
   fields: {
     filter: string({ description: "Which documents; {} for all" }),
     multi: optional(boolean({ description: "Delete all that match; default true" })),
-    ...optionFields,
+    ...queryOptionFields,
   },
   form: {},
-  responses: { 200: json("Number of documents deleted", object({ deleted: integer() })) },
+  responses: { 200: jsonResponse("Number of documents deleted", object({ deleted: integer() })) },
   async answer({ bucket, fields }, place) {
     const request = {
       bucket,

@@ -14,26 +14,26 @@ import { firstDocument } from "../../../engine/documents/document-cursor.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { chargeBytes } from "../admit-request.ts";
-import { answerWith, plainJson } from "../documents/document-answer.ts";
+import { documentResponse, jsonContentType } from "../documents/document-answer.ts";
 import { idsInPath } from "../documents/document-id.ts";
 import {
   bucketParams,
-  document,
+  documentJsonSchema,
   Document,
   DocumentBody,
   documentParams,
-  extendedJson,
-  jsonStyle,
-  RefusedDocuments,
-  styleOf,
+  extendedJsonSchema,
+  jsonStyleFields,
+  insertResultFields,
+  jsonStyleOf,
 } from "../documents/document-schemas.ts";
 import { documentsOf } from "../documents/http-documents.ts";
-import type { CallersDocuments } from "../documents/http-documents.ts";
+import type { ScopedDocuments } from "../documents/http-documents.ts";
 import { insertArray, insertLines, insertOne } from "../documents/insert-documents.ts";
 import { LINE_BYTES_MAX } from "../documents/json-lines.ts";
 import { mergePatch } from "../documents/merge-patch.ts";
-import type { RouteAnswer } from "../route.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import type { RouteResult } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { anything, array, boolean, object, optional } from "../schema.ts";
 
 const documentPath = "/api/v1/buckets/{bucket}/documents/{id}";
@@ -45,39 +45,39 @@ const insertDocuments = route({
   operation: documentOperations.insertMany,
   summary: "Insert a document or an array of them, or one per line (NDJSON) of any number",
   params: bucketParams,
-  query: object(jsonStyle),
-  body: extendedJson<Buffer | Readable>({
+  query: object(jsonStyleFields),
+  body: extendedJsonSchema<Buffer | Readable>({
     description: "A document, or an array of documents",
-    anyOf: [document, { type: "array", items: document }],
+    anyOf: [documentJsonSchema, { type: "array", items: documentJsonSchema }],
   }),
   bodyBytesMax: LINE_BYTES_MAX,
   bodyForm: "text or lines",
   responses: {
-    201: json(
+    201: jsonResponse(
       "For one document, its id. For many, their count; for an array also the ids in order, with " +
         "null for rejected documents",
       object({
         id: optional(anyId),
         ids: optional(array(anyId)),
-        inserted: optional(RefusedDocuments.inserted),
-        failed: optional(RefusedDocuments.failed),
-        errors: optional(RefusedDocuments.errors),
+        inserted: optional(insertResultFields.inserted),
+        failed: optional(insertResultFields.failed),
+        errors: optional(insertResultFields.errors),
       }),
     ),
   },
   async handle({ params: { bucket }, query, body }, backend) {
     const place = documentsOf(backend);
-    const style = { ...styleOf(query), status: 201 };
+    const style = { ...jsonStyleOf(query), status: 201 };
     if (body instanceof Readable) {
       const lines = { body, count: (bytes: number) => chargeBytes(backend, bytes) };
-      return answerWith({ ...style, plain: await insertLines(place, bucket, lines) });
+      return documentResponse({ ...style, plain: await insertLines(place, bucket, lines) });
     }
     const many = await insertArray(place, bucket, body);
     if (many === undefined) {
-      return answerWith({ ...style, values: { id: await insertOne(place, bucket, body) } });
+      return documentResponse({ ...style, values: { id: await insertOne(place, bucket, body) } });
     }
     const { ids, ...plain } = many;
-    return answerWith({ ...style, values: { ids }, plain });
+    return documentResponse({ ...style, values: { ids }, plain });
   },
 });
 
@@ -91,7 +91,7 @@ interface NamedDocument {
  * Returns the filter for the _id in the path. It matches the string form of an ObjectId if only
  * that document exists.
  */
-async function withId(place: CallersDocuments, params: NamedDocument): Promise<BsonDocument> {
+async function idFilter(place: ScopedDocuments, params: NamedDocument): Promise<BsonDocument> {
   const [id, text] = idsInPath(params.id);
   const own = equalTo(id);
   if (text === undefined) return own;
@@ -122,19 +122,19 @@ const getDocument = route({
   operation: documentOperations.find,
   summary: "The document with this _id",
   params: documentParams,
-  query: object(jsonStyle),
-  responses: { 200: json("The document", Document) },
+  query: object(jsonStyleFields),
+  responses: { 200: jsonResponse("The document", Document) },
   async handle({ params, query }, backend) {
     const place = documentsOf(backend);
     const { bucket } = params;
-    const found = await firstOf(place, bucket, await withId(place, params));
+    const found = await firstOf(place, bucket, await idFilter(place, params));
     if (found === undefined) throw notFound(params);
     return answerDocument(found, query);
   },
 });
 
 async function firstOf(
-  { documents, context }: CallersDocuments,
+  { documents, context }: ScopedDocuments,
   bucket: string,
   filter: BsonDocument,
 ): Promise<Buffer | undefined> {
@@ -148,8 +148,12 @@ async function firstOf(
   }
 }
 
-function answerDocument(found: Buffer, query: Parameters<typeof styleOf>[0]): RouteAnswer {
-  return { status: 200, body: printExtendedJson(found, styleOf(query)), contentType: plainJson };
+function answerDocument(found: Buffer, query: Parameters<typeof jsonStyleOf>[0]): RouteResult {
+  return {
+    status: 200,
+    body: printExtendedJson(found, jsonStyleOf(query)),
+    contentType: jsonContentType,
+  };
 }
 
 const replaceDocument = route({
@@ -162,8 +166,8 @@ const replaceDocument = route({
   bodyBytesMax: LINE_BYTES_MAX,
   bodyForm: "text",
   responses: {
-    200: json("It was replaced", object({ created: boolean() })),
-    201: json("It was inserted", object({ created: boolean() })),
+    200: jsonResponse("It was replaced", object({ created: boolean() })),
+    201: jsonResponse("It was inserted", object({ created: boolean() })),
   },
   async handle({ params, body }, backend) {
     const place = documentsOf(backend);
@@ -172,7 +176,7 @@ const replaceDocument = route({
     if (isOperators(update)) {
       throw invalid("body", undefined, "a whole document; PATCH takes update operators");
     }
-    const filter = await withId(place, params);
+    const filter = await idFilter(place, params);
     const request = { bucket, filter, update, isMulti: false, isUpsert: true };
     const { matched } = await place.written(() => place.documents.update(place.context, request));
     const created = matched === 0;
@@ -195,8 +199,8 @@ const patchDocument = route({
   operation: documentOperations.updateMany,
   summary: "Change the document with this _id, by update operators or a merge patch",
   params: documentParams,
-  query: object(jsonStyle),
-  body: extendedJson({
+  query: object(jsonStyleFields),
+  body: extendedJsonSchema({
     type: "object",
     description:
       'Update operators such as {"$inc": {"count": 1}}, or fields to merge (RFC 7396): null ' +
@@ -205,12 +209,12 @@ const patchDocument = route({
   }),
   bodyBytesMax: LINE_BYTES_MAX,
   bodyForm: "text",
-  responses: { 200: json("The document as it is now", Document) },
+  responses: { 200: jsonResponse("The document as it is now", Document) },
   async handle({ params, query, body }, backend) {
     const place = documentsOf(backend);
     const { bucket } = params;
     const update = bodyOf(body);
-    const change = { bucket, filter: await withId(place, params), returnsNew: true };
+    const change = { bucket, filter: await idFilter(place, params), returnsNew: true };
     const { document: changed } = await place.written(() => {
       if (!isOperators(update)) return merge(place, change, update);
       return place.documents.findAndModify(place.context, { ...change, update });
@@ -222,7 +226,7 @@ const patchDocument = route({
 
 /** Applies a merge patch by reading and replacing the document atomically. */
 function merge(
-  { documents, context }: CallersDocuments,
+  { documents, context }: ScopedDocuments,
   change: FindAndModifyRequest,
   fields: BsonDocument,
 ): MaybePromise<{ readonly document: Buffer | undefined }> {
@@ -243,11 +247,11 @@ const deleteDocument = route({
   operation: documentOperations.deleteMany,
   summary: "Delete the document with this _id",
   params: documentParams,
-  responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params }, backend) {
     const place = documentsOf(backend);
     const { bucket } = params;
-    const request = { bucket, filter: await withId(place, params), isMulti: false };
+    const request = { bucket, filter: await idFilter(place, params), isMulti: false };
     const { deletedIds } = await place.settled(place.documents.delete(place.context, request));
     return ok({ deleted: deletedIds.length > 0 });
   },

@@ -2,8 +2,8 @@
 import { invalid } from "../../../base/invalid-argument.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { streamChanges } from "../documents/change-stream.ts";
-import { bucketParams, formFields, styleOf } from "../documents/document-schemas.ts";
-import { ndjson } from "../documents/document-stream.ts";
+import { bucketParams, formatFields, jsonStyleOf } from "../documents/document-schemas.ts";
+import { ndjsonContentType } from "../documents/document-stream.ts";
 import { documentsOf } from "../documents/http-documents.ts";
 import { route, routeGroup } from "../route.ts";
 import { anything, array, integer, object, oneOf, optional, string } from "../schema.ts";
@@ -31,20 +31,21 @@ const watchDocuments = route({
   summary: "Changes of a bucket, until the client disconnects",
   params: bucketParams,
   query: object({
-    ...formFields,
+    ...formatFields,
     after: optional(string({ description: "Resume after this token, like Last-Event-ID" })),
   }),
   responses: {
     200: {
       description:
         "Server-Sent Events, or a change per line in NDJSON; then `end` if the server ends it",
-      content: { "text/event-stream": Change.json, [ndjson]: Change.json },
+      content: { "text/event-stream": Change.json, [ndjsonContentType]: Change.json },
     },
   },
   async handle({ params: { bucket }, query, accept, lastEventId }, backend) {
     const place = documentsOf(backend);
     const { format, after = lastEventId === "" ? undefined : lastEventId } = query;
-    const isNdjson = format === undefined ? accept.includes(ndjson) : format === "ndjson";
+    const isNdjson =
+      format === undefined ? accept.includes(ndjsonContentType) : format === "ndjson";
     if (format === "json") throw invalid("query.format", format, "ndjson, or none for SSE");
     const feed = place.documents.watch(place.context, { bucket, after });
     try {
@@ -54,7 +55,7 @@ const watchDocuments = route({
       feed.close();
       throw error;
     }
-    return streamChanges(feed, { isNdjson, style: styleOf(query) });
+    return streamChanges(feed, { isNdjson, style: jsonStyleOf(query) });
   },
 });
 

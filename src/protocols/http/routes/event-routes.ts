@@ -5,18 +5,18 @@ import { invalid } from "../../../base/invalid-argument.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import {
-  dueFields,
+  dueTimeFields,
   dueTime,
   eventId,
   eventList,
   StoredEventBody,
   storedEventJson,
-  storedFields,
-  time,
+  storedEventFields,
+  timeSchema,
   timesInMs,
   topicName,
 } from "../event-json.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import {
   array,
   boolean,
@@ -29,7 +29,7 @@ import {
   string,
 } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
-import { lifeFields, lifeJson } from "../monitor/monitor-json.ts";
+import { lifecycleFields, lifecycleJson } from "../monitor/monitor-json.ts";
 import { monitorOf } from "../monitor/monitor-of.ts";
 
 export const pageItemsMax = 10_000;
@@ -38,13 +38,17 @@ const selectedIdsMax = 10_000;
 const topicParams = object({ topic: topicName });
 const eventParams = object({ topic: topicName, id: eventId });
 
-export const limit = integer({
+export const pageLimit = integer({
   description: "Maximum number of items; default 100",
   minimum: 1,
   maximum: pageItemsMax,
 });
-export const after = string({ description: "Start after the page that returned this as next" });
-export const next = string({ description: "Pass as after for the next page; absent at the end" });
+export const afterToken = string({
+  description: "Start after the page that returned this as next",
+});
+export const nextToken = string({
+  description: "Pass as after for the next page; absent at the end",
+});
 
 const selectorFields = {
   ids: optional(array(eventId, { minItems: 1, maxItems: selectedIdsMax })),
@@ -59,7 +63,7 @@ const Selector = object(selectorFields, {
 });
 
 /** The number of selected events in each state before the change. */
-const whereFields = {
+const stateCountFields = {
   pending: integer({ description: "Affected events that were not yet due" }),
   ready: integer({ description: "Affected events that were waiting for a handler" }),
   retrying: integer({ description: "Affected events that were waiting for a retry" }),
@@ -69,19 +73,19 @@ const whereFields = {
 };
 const Cancelled = object({
   cancelled: integer({ description: "Events that will not be handled" }),
-  ...whereFields,
+  ...stateCountFields,
 });
 const Rescheduled = object({
   rescheduled: integer({ description: "Events that have a new due time" }),
-  ...whereFields,
+  ...stateCountFields,
 });
 const State = object({
   state: oneOf(["pending", "ready", "retrying", "running", "acknowledged", "dead"]),
 });
 
-const Life = object({ ...storedFields, ...lifeFields }, { title: "EventLife" });
+const Life = object({ ...storedEventFields, ...lifecycleFields }, { title: "EventLife" });
 const History = object(
-  { topic: string(), id: string(), ...lifeFields },
+  { topic: string(), id: string(), ...lifecycleFields },
   { title: "EventHistory", description: "For an event that is no longer stored" },
 );
 
@@ -97,7 +101,7 @@ const getEvent = route({
     ),
   }),
   responses: {
-    200: json(
+    200: jsonResponse(
       "The event",
       either(StoredEventBody, either(Life, History, { description: "With history" }), {
         description: "The event",
@@ -107,7 +111,7 @@ const getEvent = route({
   async handle({ params: { topic, id }, query }, backend) {
     if (query.history === true) {
       const life = await monitorOf(backend).life(topic, id);
-      return life === undefined ? noEvent(topic, id) : ok(lifeJson(life, { topic, id }));
+      return life === undefined ? noEvent(topic, id) : ok(lifecycleJson(life, { topic, id }));
     }
     const event = await backend.events.get(topic, id);
     return event === undefined ? noEvent(topic, id) : ok(storedEventJson(event));
@@ -120,7 +124,9 @@ const getEventState = route({
   operation: eventOperations.eventState,
   summary: "The state of the event with this id",
   params: eventParams,
-  responses: { 200: json("With several groups, the most advanced unfinished state", State) },
+  responses: {
+    200: jsonResponse("With several groups, the most advanced unfinished state", State),
+  },
   async handle({ params: { topic, id } }, { events }) {
     const state = await events.eventState(topic, id);
     return state === undefined ? noEvent(topic, id) : ok({ state });
@@ -133,7 +139,7 @@ const cancelEvent = route({
   operation: eventOperations.cancelEvents,
   summary: "Cancel an unfinished event; a handler that is processing it is notified",
   params: eventParams,
-  responses: { 200: json("How many were cancelled: 0 or 1", Cancelled) },
+  responses: { 200: jsonResponse("How many were cancelled: 0 or 1", Cancelled) },
   async handle({ params: { topic, id } }, { events }) {
     return ok(cancelled(await events.cancelEvents({ topic, ids: [id] })));
   },
@@ -145,8 +151,8 @@ const rescheduleEvent = route({
   operation: eventOperations.rescheduleEvents,
   summary: "Reschedule an unfinished event",
   params: eventParams,
-  body: object(dueFields("the new due time")),
-  responses: { 200: json("How many were rescheduled: 0 or 1", Rescheduled) },
+  body: object(dueTimeFields("the new due time")),
+  responses: { 200: jsonResponse("How many were rescheduled: 0 or 1", Rescheduled) },
   async handle({ params: { topic, id }, body }, { events, clock }) {
     const at = newTime(body, clock);
     return ok(rescheduled(await events.rescheduleEvents({ topic, ids: [id] }, at)));
@@ -160,7 +166,7 @@ const cancelEvents = route({
   summary: "Cancel the unfinished events that match a selector",
   params: topicParams,
   body: Selector,
-  responses: { 200: json("How many were cancelled", Cancelled) },
+  responses: { 200: jsonResponse("How many were cancelled", Cancelled) },
   async handle({ params: { topic }, body }, { events }) {
     return ok(cancelled(await events.cancelEvents({ topic, ...body })));
   },
@@ -172,8 +178,8 @@ const rescheduleEvents = route({
   operation: eventOperations.rescheduleEvents,
   summary: "Reschedule the unfinished events that match a selector",
   params: topicParams,
-  body: object({ ...selectorFields, ...dueFields("the new due time") }),
-  responses: { 200: json("How many were rescheduled", Rescheduled) },
+  body: object({ ...selectorFields, ...dueTimeFields("the new due time") }),
+  responses: { 200: jsonResponse("How many were rescheduled", Rescheduled) },
   async handle({ params: { topic }, body: { at, delayMs, ...selected } }, { events, clock }) {
     const due = newTime({ at, delayMs }, clock);
     return ok(rescheduled(await events.rescheduleEvents({ topic, ...selected }, due)));
@@ -187,12 +193,14 @@ const listPendingEvents = route({
   summary: "Events not yet due, in order of due time",
   params: topicParams,
   query: object({
-    from: optional(time("due at or after")),
-    to: optional(time("due before")),
-    limit: optional(limit),
-    after: optional(after),
+    from: optional(timeSchema("due at or after")),
+    to: optional(timeSchema("due before")),
+    limit: optional(pageLimit),
+    after: optional(afterToken),
   }),
-  responses: { 200: json("A page", object({ items: eventList, next: optional(next) })) },
+  responses: {
+    200: jsonResponse("A page", object({ items: eventList, next: optional(nextToken) })),
+  },
   async handle({ params: { topic }, query }, { events }) {
     const { from, to, ...page } = query;
     const times = timesInMs("query", { from, to });

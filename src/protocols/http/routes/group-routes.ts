@@ -2,9 +2,9 @@
 import type { GroupInfo, SeekPosition } from "../../../engine/events/events-api.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { time, toMs, topicName } from "../event-json.ts";
+import { timeSchema, toMs, topicName } from "../event-json.ts";
 import type { HttpBackend } from "../route.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import {
   array,
   boolean,
@@ -17,7 +17,7 @@ import {
   string,
 } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
-import { groupStandingFields } from "../monitor/monitor-json.ts";
+import { groupStatusFields } from "../monitor/monitor-json.ts";
 import { findMonitor } from "../monitor/monitor-of.ts";
 
 export const groupName = string({ description: "Name of the group", minLength: 1, maxLength: 255 });
@@ -77,7 +77,7 @@ export const Group = object(
     }),
     paused: boolean({ description: "Whether deliveries to it are paused" }),
     limits: Limits,
-    ...groupStandingFields,
+    ...groupStatusFields,
   },
   { title: "Group" },
 );
@@ -96,7 +96,7 @@ const Seek = object({
           minimum: 0,
         }),
       }),
-      object({ time: time("the first stored event that is due at or after it") }),
+      object({ time: timeSchema("the first stored event that is due at or after it") }),
       { description: '{"offset": 0} or {"time": 0}' },
     ),
     { description: '"earliest", "latest", {"offset": 0} or {"time": 0}' },
@@ -109,10 +109,10 @@ const listGroups = route({
   operation: eventOperations.listGroups,
   summary: "All groups, with an entry for each topic of a group",
   query: object({ topic: optional(topicName) }),
-  responses: { 200: json("The groups", Groups) },
+  responses: { 200: jsonResponse("The groups", Groups) },
   async handle({ query }, backend) {
     return ok({
-      groups: await withStandings(await backend.events.listGroups(query.topic), backend),
+      groups: await withStatus(await backend.events.listGroups(query.topic), backend),
     });
   },
 });
@@ -123,9 +123,9 @@ const getGroup = route({
   operation: eventOperations.getGroup,
   summary: "One group, with an entry for each of its topics; empty if there is no such group",
   params: groupParams,
-  responses: { 200: json("The group", Groups) },
+  responses: { 200: jsonResponse("The group", Groups) },
   async handle({ params: { group } }, backend) {
-    return ok({ groups: await withStandings(await backend.events.getGroup(group), backend) });
+    return ok({ groups: await withStatus(await backend.events.getGroup(group), backend) });
   },
 });
 
@@ -135,7 +135,7 @@ const createGroup = route({
   operation: eventOperations.createGroup,
   summary: "Create a group that starts at the oldest event; an existing one is kept",
   params,
-  responses: { 200: json("The group", Group) },
+  responses: { 200: jsonResponse("The group", Group) },
   async handle({ params: { topic, group } }, { events }) {
     return ok(groupJson(await events.createGroup(group, topic)));
   },
@@ -147,10 +147,10 @@ const getTopicGroup = route({
   operation: eventOperations.getGroup,
   summary: "The position of a group in a topic",
   params,
-  responses: { 200: json("The group", Group) },
+  responses: { 200: jsonResponse("The group", Group) },
   async handle({ params: { topic, group } }, backend) {
     const all = await backend.events.getGroup(group);
-    const [found] = await withStandings(
+    const [found] = await withStatus(
       all.filter((each) => each.topic === topic),
       backend,
     );
@@ -166,7 +166,7 @@ const deleteGroup = route({
   operation: eventOperations.deleteGroup,
   summary: "Delete a group's position in a topic",
   params,
-  responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: { topic, group } }, { events }) {
     return ok({ deleted: await events.deleteGroup(group, topic) });
   },
@@ -179,7 +179,7 @@ function pauseRoute(verb: "pause" | "resume", summary: string) {
     operation: eventOperations.pauseGroup,
     summary,
     params,
-    responses: { 200: json("The updated group", Group) },
+    responses: { 200: jsonResponse("The updated group", Group) },
     async handle({ params: { topic, group } }, { events }) {
       return ok(groupJson(await events.pauseGroup(group, topic, verb === "pause")));
     },
@@ -193,7 +193,7 @@ const limitGroup = route({
   summary: "Set the limits of a group's rate and concurrency, for all its members together",
   params,
   body: Limits,
-  responses: { 200: json("The updated group", Group) },
+  responses: { 200: jsonResponse("The updated group", Group) },
   async handle({ params: { topic, group }, body }, { events }) {
     return ok(groupJson(await events.limitGroup(group, topic, body)));
   },
@@ -219,7 +219,10 @@ const listBlockedKeys = route({
     after: optional(string({ description: "The next of the previous page" })),
   }),
   responses: {
-    200: json("A page of keys", object({ items: array(BlockedKey), next: optional(string()) })),
+    200: jsonResponse(
+      "A page of keys",
+      object({ items: array(BlockedKey), next: optional(string()) }),
+    ),
   },
   async handle({ params: name, query }, { events }) {
     return ok(await events.listBlockedKeys({ ...name, ...query }));
@@ -233,7 +236,7 @@ const seekGroup = route({
   summary: "Move a group to an end, an offset or a due time; its open deliveries become invalid",
   params,
   body: Seek,
-  responses: { 200: json("The updated group", Group) },
+  responses: { 200: jsonResponse("The updated group", Group) },
   async handle({ params: { topic, group }, body }, { events }) {
     const position = seekPosition(body.position);
     const to = { ...(body.partition === undefined ? {} : { partition: body.partition }), position };
@@ -260,10 +263,7 @@ function seekPosition(position: ValueOf<typeof Seek>["position"]): SeekPosition 
   return { time: toMs(position.time, "body.position.time") };
 }
 
-async function withStandings(
-  groups: readonly GroupInfo[],
-  backend: HttpBackend,
-): Promise<object[]> {
+async function withStatus(groups: readonly GroupInfo[], backend: HttpBackend): Promise<object[]> {
   const standings = await findMonitor(backend)?.groups(groups);
   return groups.map((group, at) => ({ ...groupJson(group), ...standings?.[at] }));
 }

@@ -4,9 +4,9 @@ import { keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyTypeNames } from "../../../models/keys/key-types.ts";
 import { monitorOf } from "../monitor/monitor-of.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { array, integer, object, oneOf, optional, string } from "../schema.ts";
-import { after, limit, next } from "./event-routes.ts";
+import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
 
 const ListedKey = object(
   {
@@ -26,16 +26,16 @@ const listKeys = route({
   query: object({
     prefix: optional(string()),
     separator: optional(string({ description: "Separator between levels; default: none" })),
-    limit: optional(limit),
-    after: optional(after),
+    limit: optional(pageLimit),
+    after: optional(afterToken),
   }),
   responses: {
-    200: json(
+    200: jsonResponse(
       "A page of what the user may read",
       object({
         levels: array(string(), { description: "Prefixes up to and including the next separator" }),
         items: array(ListedKey, { description: "Keys without a further separator" }),
-        next: optional(next),
+        next: optional(nextToken),
         before: optional(string({ description: "If nothing has the prefix: the key before it" })),
         behind: optional(string({ description: "And the key after it" })),
       }),

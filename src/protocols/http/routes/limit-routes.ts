@@ -14,7 +14,7 @@ import type { LimitName } from "../../../engine/limits/limit-names.ts";
 import { visibleLimits } from "../../../engine/operations/limits-for.ts";
 import type { Limits } from "../../../engine/limits/limits.ts";
 import type { HttpBackend } from "../route.ts";
-import { json, limitsPath, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, limitsPath, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import type { OptionalSchema } from "../schema.ts";
 
@@ -47,7 +47,7 @@ const listLimits = route({
   path: limitsPath,
   isUnlimited: true,
   summary: "Limits with their usage and rejections: all, or those that apply to the caller",
-  responses: { 200: json("By kind, name and limit", LimitList) },
+  responses: { 200: jsonResponse("By kind, name and limit", LimitList) },
   async handle(_request, { limits, sender, seriesAccess: access }) {
     if (limits === undefined) return ok({ limits: [] });
     if (sender === undefined || access === undefined) return ok({ limits: limits.list() });
@@ -62,7 +62,7 @@ const putLimits = route({
   summary: "Replace the limits of a user, an API key, a namespace or a database",
   params: object(subjectFields),
   body: object(valueFields, { title: "LimitValues", description: "Omitted limits do not apply" }),
-  responses: { 200: json("Its limits", LimitList) },
+  responses: { 200: jsonResponse("Its limits", LimitList) },
   async handle({ params, body }, backend) {
     return ok({ limits: await changeable(backend).set(params, body) });
   },
@@ -74,7 +74,7 @@ const deleteLimits = route({
   isUnlimited: true,
   summary: "Remove all limits of a user, an API key, a namespace or a database",
   params: object(subjectFields),
-  responses: { 200: json("Whether it had any", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponse("Whether it had any", object({ deleted: boolean() })) },
   async handle({ params }, backend) {
     return ok({ deleted: await changeable(backend).remove(params) });
   },

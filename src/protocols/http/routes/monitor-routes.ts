@@ -2,34 +2,34 @@
  * The read-only routes for monitoring events: the timeline, searches, dead-letter errors and rates.
  */
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { deadLetterFields, storedFields, topicName } from "../event-json.ts";
+import { deadLetterFields, storedEventFields, topicName } from "../event-json.ts";
 import {
-  contentFields,
-  errorFields,
-  filterOf,
+  contentFilterFields,
+  errorFilterFields,
+  parseEventFilter,
   payloadBytesMax,
   stateField,
-  timeFields,
+  timeRangeFields,
 } from "../monitor/filter-fields.ts";
 import {
-  listedJson,
+  listedEventJson,
   NoticeBody,
   payloadBytes,
   searchFields,
-  state,
+  eventStateSchema,
 } from "../monitor/monitor-json.ts";
 import { monitorOf } from "../monitor/monitor-of.ts";
 import { noticeStream } from "../monitor/notice-stream.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, number, object, oneOf, optional, string } from "../schema.ts";
-import { after, limit, next } from "./event-routes.ts";
+import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
 import { groupName } from "./group-routes.ts";
 
 const HOUR_MS = 3_600_000;
 const DAY_MS = 24 * HOUR_MS;
 
 const scope = { topic: optional(topicName), group: optional(groupName) };
-const page = { limit: optional(limit), after: optional(after), payloadBytesMax };
+const page = { limit: optional(pageLimit), after: optional(afterToken), payloadBytesMax };
 const bins = optional(
   integer({ description: "Maximum number; default 60", minimum: 1, maximum: 1000 }),
 );
@@ -59,7 +59,7 @@ const Timeline = object({
       exact: boolean({ description: "False if some counts were estimated across adjacent bins" }),
     }),
   ),
-  next: optional(next),
+  next: optional(nextToken),
   complete: counting,
 });
 
@@ -70,7 +70,7 @@ const getTimeline = route({
   summary: "How many events are due, waiting, done and dead in each span of time",
   query: object({
     topic: optional(topicName),
-    ...timeFields("default 7 days ago to 30 days from now; due"),
+    ...timeRangeFields("default 7 days ago to 30 days from now; due"),
     bins,
     scale: optional(
       oneOf(["linear", "log"], { description: "log: bins grow with the distance from now" }),
@@ -78,12 +78,12 @@ const getTimeline = route({
     limit: optional(
       integer({ description: "Maximum number of topics; default 100", minimum: 1, maximum: 1000 }),
     ),
-    after: optional(after),
+    after: optional(afterToken),
   }),
-  responses: { 200: json("The bins", Timeline) },
+  responses: { 200: jsonResponse("The bins", Timeline) },
   async handle({ query }, backend) {
     const now = backend.clock.now();
-    const { from, to, ...rest } = filterOf(query, "query");
+    const { from, to, ...rest } = parseEventFilter(query, "query");
     const { edges, ...read } = await monitorOf(backend).timeline({
       bins: 60,
       scale: "linear",
@@ -105,9 +105,9 @@ const getTimeline = route({
 
 const FoundEvent = object(
   {
-    ...storedFields,
+    ...storedEventFields,
     payloadBytes,
-    state,
+    state: eventStateSchema,
     dueAt: integer({ description: "at, or when it was stored if that was later" }),
   },
   { title: "FoundEvent" },
@@ -121,22 +121,22 @@ const searchEvents = route({
   query: object({
     ...scope,
     state: stateField,
-    ...timeFields("due"),
-    ...contentFields,
+    ...timeRangeFields("due"),
+    ...contentFilterFields,
     order: optional(
       oneOf(["oldest", "newest", "any"], { description: "any is fastest; default oldest" }),
     ),
     ...page,
   }),
   responses: {
-    200: json(
+    200: jsonResponse(
       "A page",
-      object({ items: array(FoundEvent), next: optional(next), ...searchFields }),
+      object({ items: array(FoundEvent), next: optional(nextToken), ...searchFields }),
     ),
   },
   async handle({ query }, backend) {
-    const { items, ...rest } = await monitorOf(backend).search(filterOf(query, "query"));
-    return ok({ items: items.map(listedJson), ...rest });
+    const { items, ...rest } = await monitorOf(backend).search(parseEventFilter(query, "query"));
+    return ok({ items: items.map(listedEventJson), ...rest });
   },
 });
 
@@ -165,29 +165,31 @@ const searchDeadLetters = route({
   summary: "Dead letters of all topics, newest first; scans for at most 200 ms",
   query: object({
     ...scope,
-    ...errorFields,
-    ...timeFields("died"),
-    ...contentFields,
+    ...errorFilterFields,
+    ...timeRangeFields("died"),
+    ...contentFilterFields,
     order: optional(oneOf(["newest", "oldest"])),
     ...page,
   }),
   responses: {
-    200: json(
+    200: jsonResponse(
       "A page",
       object({
         items: array(object({ ...deadLetterFields, payloadBytes })),
-        next: optional(next),
+        next: optional(nextToken),
         ...searchFields,
       }),
     ),
   },
   async handle({ query }, backend) {
-    const { items, ...rest } = await monitorOf(backend).deadLetters(filterOf(query, "query"));
-    return ok({ items: items.map(listedJson), ...rest });
+    const { items, ...rest } = await monitorOf(backend).deadLetters(
+      parseEventFilter(query, "query"),
+    );
+    return ok({ items: items.map(listedEventJson), ...rest });
   },
 });
 
-export const DeadError = object(
+export const DeadLetterErrorBody = object(
   {
     topic: string(),
     group: string(),
@@ -208,7 +210,10 @@ const listDeadLetterErrors = route({
   summary: "How many dead letters each error has, the most frequent first",
   query: object(scope),
   responses: {
-    200: json("At most 1000", object({ errors: array(DeadError), complete: counting })),
+    200: jsonResponse(
+      "At most 1000",
+      object({ errors: array(DeadLetterErrorBody), complete: counting }),
+    ),
   },
   async handle({ query }, backend) {
     return ok(await monitorOf(backend).deadErrors(query));
@@ -223,9 +228,9 @@ const getRates = route({
   path: "/api/v1/rates",
   operation: eventOperations.listPartitions,
   summary: "Rates and backlog over time, of all topics, a topic or a group",
-  query: object({ ...scope, ...timeFields("default the last hour;"), bins }),
+  query: object({ ...scope, ...timeRangeFields("default the last hour;"), bins }),
   responses: {
-    200: json(
+    200: jsonResponse(
       "A value for each bin",
       object({
         from: integer({ description: "Where the first bin begins" }),
@@ -246,7 +251,7 @@ const getRates = route({
     ),
   },
   async handle({ query }, backend) {
-    const { from, to = backend.clock.now(), ...rest } = filterOf(query, "query");
+    const { from, to = backend.clock.now(), ...rest } = parseEventFilter(query, "query");
     const span = { from: from ?? Math.max(0, to - HOUR_MS), to };
     return ok(await monitorOf(backend).rates({ bins: 60, ...rest, ...span }));
   },

@@ -6,10 +6,18 @@ import type { EngineStats } from "../../../engine/common/metrics.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { influxVersion } from "../influx/influx-route.ts";
 import { topicName } from "../event-json.ts";
-import { alone, json, noBrokers, ok, refuseAlone, route, routeGroup } from "../route.ts";
+import {
+  standaloneClusterView,
+  jsonResponse,
+  noBrokers,
+  ok,
+  throwNotClustered,
+  route,
+  routeGroup,
+} from "../route.ts";
 import { array, boolean, integer, number, object, optional, string } from "../schema.ts";
 import type { Schema } from "../schema.ts";
-import { LentBody } from "../lent-body.ts";
+import { ReusedBufferBody } from "../lent-body.ts";
 
 const text = string().json;
 const Ready = object({ ready: boolean(), reason: optional(string()) });
@@ -60,8 +68,8 @@ const getReadiness = route({
   path: "/health/ready",
   summary: "Whether the server is ready for traffic",
   responses: {
-    200: json("It is ready", Ready),
-    503: json("It is not: it is stopping, or cannot write", Ready),
+    200: jsonResponse("It is ready", Ready),
+    503: jsonResponse("It is not: it is stopping, or cannot write", Ready),
   },
   async handle(_request, backend) {
     const reason = backend.notReady();
@@ -121,7 +129,7 @@ const getStats = route({
   method: "GET",
   path: "/api/v1/stats",
   summary: "Counts and sizes of the stored data",
-  responses: { 200: json("Figures", object(statsFields, { title: "Stats" })) },
+  responses: { 200: jsonResponse("Figures", object(statsFields, { title: "Stats" })) },
   async handle(_request, backend) {
     return ok(await backend.stats.stats());
   },
@@ -132,7 +140,7 @@ const getCluster = route({
   path: "/api/v1/cluster",
   summary: "The nodes of the cluster: the leader, and the lag of the followers",
   responses: {
-    200: json(
+    200: jsonResponse(
       "The cluster as this node sees it; `nodes` is empty if the database is in one process",
       object(
         {
@@ -164,7 +172,7 @@ const getCluster = route({
     ),
   },
   async handle(_request, backend) {
-    return ok(backend.cluster?.() ?? alone);
+    return ok(backend.cluster?.() ?? standaloneClusterView);
   },
 });
 
@@ -173,7 +181,7 @@ const getClusterBrokers = route({
   path: "/api/v1/cluster/brokers",
   summary: "The NATS servers that keep the log of a cluster, with configuration warnings",
   responses: {
-    200: json(
+    200: jsonResponse(
       "Each server is asked for this",
       object(
         {
@@ -227,9 +235,9 @@ const transferLeadership = route({
     to: optional(string({ description: "Default: the follower that is most up to date" })),
   }),
   isBodyOptional: true,
-  responses: { 200: json("The new leader", object({ leader: string() })) },
+  responses: { 200: jsonResponse("The new leader", object({ leader: string() })) },
   async handle({ body }, backend) {
-    if (backend.transfer === undefined) return refuseAlone();
+    if (backend.transfer === undefined) return throwNotClustered();
     return ok({ leader: await backend.transfer(body.to) });
   },
 });
@@ -241,7 +249,7 @@ const verifyReplicas = route({
   body: object({ after: optional(string({ description: "`next` of the previous response" })) }),
   isBodyOptional: true,
   responses: {
-    200: json(
+    200: jsonResponse(
       "What was found in about a second; `next` is absent at the end",
       object({
         rows: integer(),
@@ -252,7 +260,7 @@ const verifyReplicas = route({
     ),
   },
   async handle({ body }, backend) {
-    return ok(await (backend.verify ?? refuseAlone)(body.after));
+    return ok(await (backend.verify ?? throwNotClustered)(body.after));
   },
 });
 
@@ -263,7 +271,7 @@ const getSchedulerStatus = route({
   summary: "Waiting events, and the delay of first deliveries since the start",
   query: object({ partition: optional(integer({ minimum: 0 })) }),
   responses: {
-    200: json(
+    200: jsonResponse(
       "The scheduler",
       object({
         pending: integer({ description: "Not yet due" }),
@@ -295,7 +303,7 @@ const runRetention = route({
   ),
   isBodyOptional: true,
   responses: {
-    200: json(
+    200: jsonResponse(
       "What was removed, and what could not be",
       object({
         eventsRemoved: integer(),
@@ -349,14 +357,14 @@ const getBackup = route({
     });
     const isFull = index === undefined || chain === undefined;
     const since = isFull ? undefined : { index, chain, further };
-    const body = new LentBody(await backend.backup(since));
+    const body = new ReusedBufferBody(await backend.backup(since));
     return { status: 200, body, contentType: "application/octet-stream" };
   },
 });
 
 export const probeRoutes = routeGroup("Operation", { getHealth, getLiveness, getReadiness });
 
-export const operationRoutes = routeGroup("Operation", {
+export const operatorRoutes = routeGroup("Operation", {
   getMetrics,
   getStats,
   getCluster,

@@ -4,7 +4,7 @@ import { eventOperations } from "../../../engine/operations/event-operations.ts"
 import { admitEvents } from "../admit-request.ts";
 import { BatchInputs } from "../batch-inputs.ts";
 import { eventInput, EventBody, topicName } from "../event-json.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import {
   array,
   boolean,
@@ -96,8 +96,8 @@ const publishEvent = route({
   body: EventBody,
   bodyBytesMax: publishBytesMax,
   responses: {
-    200: json("The id was published before: nothing was stored", Receipt),
-    201: json("Stored", Receipt),
+    200: jsonResponse("The id was published before: nothing was stored", Receipt),
+    201: jsonResponse("Stored", Receipt),
   },
   async handle({ params: { topic }, query, body }, backend) {
     const { events, clock } = backend;
@@ -119,7 +119,7 @@ const publishEvents = route({
     ...optionFields,
   }),
   bodyBytesMax: batchBytesMax,
-  responses: { 200: json("The result", BatchReceipt) },
+  responses: { 200: jsonResponse("The result", BatchReceipt) },
   async handle({ params: { topic }, body, checkOf }, backend) {
     const { events, clock } = backend;
     const { events: batch, ...given } = body;

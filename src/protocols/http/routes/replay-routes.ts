@@ -1,9 +1,9 @@
 /** The route that replays stored events as JSON or NDJSON. */
 import type { ReplayOptions } from "../../../engine/events/events-api.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
-import { ndjson } from "../documents/document-stream.ts";
-import { eventList, StoredEventBody, time, timesInMs, topicName } from "../event-json.ts";
-import { jsonForm, ndjsonForm, replayStream } from "../event-stream.ts";
+import { ndjsonContentType } from "../documents/document-stream.ts";
+import { eventList, StoredEventBody, timeSchema, timesInMs, topicName } from "../event-json.ts";
+import { jsonFormat, ndjsonFormat, replayStream } from "../event-stream.ts";
 import { route, routeGroup } from "../route.ts";
 import { integer, number, object, oneOf, optional } from "../schema.ts";
 
@@ -18,8 +18,8 @@ const replayEvents = route({
       oneOf(["json", "ndjson"], { description: "Default: as the Accept header says, else json" }),
     ),
     partition: optional(integer({ description: "One partition; default all", minimum: 0 })),
-    from: optional(time("schedule time at or after")),
-    to: optional(time("schedule time before")),
+    from: optional(timeSchema("schedule time at or after")),
+    to: optional(timeSchema("schedule time before")),
     startOffset: optional(integer({ description: "Offset at or after", minimum: 0 })),
     count: optional(integer({ description: "Maximum number of events; default all", minimum: 1 })),
     speed: optional(number({ description: "1 = real time; 0 = as fast as possible", minimum: 0 })),
@@ -29,20 +29,21 @@ const replayEvents = route({
       description: "The events; one per line in NDJSON",
       content: {
         "application/json": object({ events: eventList }).json,
-        [ndjson]: StoredEventBody.json,
+        [ndjsonContentType]: StoredEventBody.json,
       },
     },
   },
   async handle({ params: { topic }, query, accept }, { events }) {
     const { format, from, to, ...rest } = query;
     const options: ReplayOptions = { topic, ...rest, ...timesInMs("query", { from, to }) };
-    const isNdjson = format === undefined ? accept.includes(ndjson) : format === "ndjson";
-    const form = { ...(isNdjson ? ndjsonForm : jsonForm), isPaced: (query.speed ?? 0) > 0 };
+    const isNdjson =
+      format === undefined ? accept.includes(ndjsonContentType) : format === "ndjson";
+    const form = { ...(isNdjson ? ndjsonFormat : jsonFormat), isPaced: (query.speed ?? 0) > 0 };
     const body = await replayStream(events.replay(options), form);
     return {
       status: 200,
       body,
-      contentType: isNdjson ? ndjson : "application/json; charset=utf-8",
+      contentType: isNdjson ? ndjsonContentType : "application/json; charset=utf-8",
       // Abort the connection, so that a partial replay cannot be mistaken for a complete one.
       finish: () => body.destroy(),
     };

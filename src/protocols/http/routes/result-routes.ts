@@ -4,9 +4,9 @@ import { unknownBatchError } from "../../../engine/events/batch-queries.ts";
 import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { eventId, eventIdCharsMax, topicName } from "../event-json.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { array, either, integer, number, object, oneOf, optional, string } from "../schema.ts";
-import { after, limit, next } from "./event-routes.ts";
+import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
 
 const batchParams = object({
   id: string({ description: "Id of the batch", minLength: 1, maxLength: eventIdCharsMax }),
@@ -88,7 +88,7 @@ const getEventResult = route({
       integer({ description: "Also stop waiting when updates differs from this", minimum: 0 }),
     ),
   }),
-  responses: { 200: json("The state of the event at the end of the wait", EventResult) },
+  responses: { 200: jsonResponse("The state of the event at the end of the wait", EventResult) },
   async handle({ params: { topic, id }, query, waitSignal }, { events }) {
     const signal = (query.waitMs ?? 0) > 0 ? waitSignal() : undefined;
     const found = await events.result(topic, id, { ...query, signal });
@@ -105,7 +105,7 @@ const setFailurePolicy = route({
   summary: "Replace the retry policy and the dead-letter topic of a topic",
   params: object({ topic: topicName }),
   body: FailurePolicy,
-  responses: { 200: json("The new policy", FailurePolicy) },
+  responses: { 200: jsonResponse("The new policy", FailurePolicy) },
   async handle({ params: { topic }, body }, { events }) {
     await events.setFailurePolicy(topic, body);
     return ok(body);
@@ -118,7 +118,7 @@ const getBatch = route({
   operation: eventOperations.getBatch,
   summary: "How many children of a batch are done, dead and cancelled",
   params: batchParams,
-  responses: { 200: json("The batch", Batch) },
+  responses: { 200: jsonResponse("The batch", Batch) },
   async handle({ params: { id } }, { events }) {
     const batch = await events.getBatch(id);
     if (batch === undefined) throw unknownBatchError(id);
@@ -132,8 +132,10 @@ const listBatchChildren = route({
   operation: eventOperations.listBatchChildren,
   summary: "The children of a batch with their results, in their original order",
   params: batchParams,
-  query: object({ limit: optional(limit), after: optional(after) }),
-  responses: { 200: json("A page", object({ items: array(BatchChild), next: optional(next) })) },
+  query: object({ limit: optional(pageLimit), after: optional(afterToken) }),
+  responses: {
+    200: jsonResponse("A page", object({ items: array(BatchChild), next: optional(nextToken) })),
+  },
   async handle({ params: { id }, query }, { events }) {
     return ok(await events.listBatchChildren({ id, ...query }));
   },

@@ -8,22 +8,22 @@ import { PREVIEW_COUNT_MAX } from "../../../models/events/schedules/cron.ts";
 import { runOutcomes } from "../../../models/events/schedules/past-runs.ts";
 import { NAME_CHARACTERS_MAX } from "../../../models/events/schedules/schedule.ts";
 import {
-  cronLine,
+  cronExpression,
   payloadOf,
   ScheduleBody,
   scheduleJson,
   StoredScheduleBody,
-  time,
+  timeSchema,
   timesInMs,
   topicName,
 } from "../event-json.ts";
-import { filterOf, timeFields } from "../monitor/filter-fields.ts";
+import { parseEventFilter, timeRangeFields } from "../monitor/filter-fields.ts";
 import { findMonitor, monitorOf } from "../monitor/monitor-of.ts";
-import type { HttpBackend, RouteAnswer } from "../route.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import type { HttpBackend, RouteResult } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import type { ValueOf } from "../schema.ts";
-import { after, limit, next } from "./event-routes.ts";
+import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
 import { publishBytesMax, receiptFields } from "./publish-routes.ts";
 
 const DAY_MS = 86_400_000;
@@ -39,7 +39,7 @@ const search = optional(
 );
 const Schedules = object({
   schedules: array(StoredScheduleBody),
-  next: optional(next),
+  next: optional(nextToken),
   total: optional(integer({ description: "Total of all pages; with search, limit or after" })),
 });
 const RunReceipt = object({ id: string(), ...receiptFields }, { title: "RunReceipt" });
@@ -52,9 +52,12 @@ const putSchedule = route({
   params,
   body: ScheduleBody,
   bodyBytesMax: publishBytesMax,
-  responses: { 200: json("The schedule with its next run", StoredScheduleBody) },
+  responses: { 200: jsonResponse("The schedule with its next run", StoredScheduleBody) },
   async handle({ params: { topic, name }, body }, backend) {
-    return one(await backend.events.schedule(scheduleInput(topic, name, body)), backend);
+    return scheduleResponse(
+      await backend.events.schedule(scheduleInput(topic, name, body)),
+      backend,
+    );
   },
 });
 
@@ -66,14 +69,14 @@ const listSchedules = route({
   query: object({
     topic: optional(topicName),
     search,
-    limit: optional(limit),
-    after: optional(after),
+    limit: optional(pageLimit),
+    after: optional(afterToken),
   }),
-  responses: { 200: json("The schedules", Schedules) },
+  responses: { 200: jsonResponse("The schedules", Schedules) },
   async handle({ query }, backend) {
     if (Object.keys(query).every((name) => name === "topic")) {
       const all = await backend.events.listSchedules(query.topic);
-      return ok({ schedules: await shown(all, backend) });
+      return ok({ schedules: await schedulesJson(all, backend) });
     }
     const page = await monitorOf(backend).schedules(query);
     return ok({ ...page, schedules: page.schedules.map(scheduleJson) });
@@ -110,7 +113,7 @@ const listScheduleRuns = route({
   operation: eventOperations.listSchedules,
   summary: "The runs of schedules: on time, late, missed, skipped, refused and planned",
   query: object({
-    ...timeFields("default a day before and after now;"),
+    ...timeRangeFields("default a day before and after now;"),
     topic: optional(topicName),
     name: optional(scheduleName),
     search,
@@ -119,17 +122,17 @@ const listScheduleRuns = route({
         description: `Maximum number of schedules; at most ${RUN_SCHEDULES_MAX} are returned`,
       }),
     ),
-    after: optional(after),
+    after: optional(afterToken),
   }),
   responses: {
-    200: json(
+    200: jsonResponse(
       "A page, in the order of topic and name",
-      object({ schedules: array(ScheduleRuns), next: optional(next), total: integer() }),
+      object({ schedules: array(ScheduleRuns), next: optional(nextToken), total: integer() }),
     ),
   },
   async handle({ query }, backend) {
     const now = backend.clock.now();
-    const { from, to, ...rest } = filterOf(query, "query");
+    const { from, to, ...rest } = parseEventFilter(query, "query");
     return ok(
       await monitorOf(backend).runs({
         ...rest,
@@ -146,14 +149,14 @@ const previewSchedule = route({
   operation: eventOperations.previewSchedule,
   summary: "The next run times of a cron line, without storing anything",
   query: object({
-    cron: cronLine,
+    cron: cronExpression,
     timeZone: optional(string({ description: "IANA time zone; default UTC" })),
     count: optional(integer({ description: "Default 10", minimum: 1, maximum: PREVIEW_COUNT_MAX })),
-    from: optional(time("run times after it; default now")),
-    startAt: optional(time("no run before")),
-    endAt: optional(time("no run at or after")),
+    from: optional(timeSchema("run times after it; default now")),
+    startAt: optional(timeSchema("no run before")),
+    endAt: optional(timeSchema("no run at or after")),
   }),
-  responses: { 200: json("Unix ms", object({ instants: array(integer()) })) },
+  responses: { 200: jsonResponse("Unix ms", object({ instants: array(integer()) })) },
   async handle({ query: { count, from, startAt, endAt, ...line } }, { events }) {
     const input = { ...line, ...timesInMs("query", { startAt, endAt }) };
     const options = { ...withoutUndefined({ count }), ...timesInMs("query", { from }) };
@@ -168,9 +171,12 @@ function pauseRoute(verb: "pause" | "resume", summary: string) {
     operation: eventOperations.pauseSchedule,
     summary,
     params,
-    responses: { 200: json("The schedule", StoredScheduleBody) },
+    responses: { 200: jsonResponse("The schedule", StoredScheduleBody) },
     async handle({ params: { topic, name } }, backend) {
-      return one(await backend.events.pauseSchedule(topic, name, verb === "pause"), backend);
+      return scheduleResponse(
+        await backend.events.pauseSchedule(topic, name, verb === "pause"),
+        backend,
+      );
     },
   });
 }
@@ -181,7 +187,7 @@ const runSchedule = route({
   operation: eventOperations.runSchedule,
   summary: "Publish one run now, regardless of the cron line or a pause",
   params,
-  responses: { 201: json("Partition and offset of the run's event", RunReceipt) },
+  responses: { 201: jsonResponse("Partition and offset of the run's event", RunReceipt) },
   async handle({ params: { topic, name } }, backend) {
     admitEvents(backend, 1);
     return { status: 201, body: await backend.events.runSchedule(topic, name) };
@@ -194,7 +200,7 @@ const deleteSchedule = route({
   operation: eventOperations.deleteSchedule,
   summary: "Remove a schedule; its events that are already stored remain",
   params,
-  responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: { topic, name } }, { events }) {
     return ok({ deleted: await events.deleteSchedule(topic, name) });
   },
@@ -212,12 +218,15 @@ export const scheduleRoutes = routeGroup("Schedules", {
 });
 
 /** Converts schedules to JSON, including the last run of each. */
-async function shown(schedules: readonly Schedule[], backend: HttpBackend): Promise<object[]> {
+async function schedulesJson(
+  schedules: readonly Schedule[],
+  backend: HttpBackend,
+): Promise<object[]> {
   return ((await findMonitor(backend)?.withLastRuns(schedules)) ?? schedules).map(scheduleJson);
 }
 
-async function one(schedule: Schedule, backend: HttpBackend): Promise<RouteAnswer> {
-  const [body = {}] = await shown([schedule], backend);
+async function scheduleResponse(schedule: Schedule, backend: HttpBackend): Promise<RouteResult> {
+  const [body = {}] = await schedulesJson([schedule], backend);
   return ok(body);
 }
 

@@ -4,7 +4,7 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { HttpBackend } from "../route.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 
 const database = string({ description: "Name of the database of time series" });
@@ -31,7 +31,7 @@ const createSeriesKey = route({
   summary: "Create an API key",
   params: object({ database }),
   body: NewKey,
-  responses: { 201: json("The key", CreatedKey) },
+  responses: { 201: jsonResponse("The key", CreatedKey) },
   async handle({ params, body }, backend) {
     const { name, access: granted, pattern: limit } = body;
     const key = await keysOf(backend).create({
@@ -49,7 +49,9 @@ const listSeriesKeys = route({
   path,
   summary: "The API keys of a database, without the keys themselves",
   params: object({ database }),
-  responses: { 200: json("In the order of their creation", object({ keys: array(KeyInfo) })) },
+  responses: {
+    200: jsonResponse("In the order of their creation", object({ keys: array(KeyInfo) })),
+  },
   async handle({ params }, backend) {
     const keys = keysOf(backend)
       .list(params.database)
@@ -65,7 +67,7 @@ const revokeSeriesKey = route({
   path: `${path}/{name}`,
   summary: "Revoke an API key, from the next request on",
   params: object({ database, name: string() }),
-  responses: { 200: json("It existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponse("It existed", object({ deleted: boolean() })) },
   async handle({ params }, backend) {
     await keysOf(backend).drop(params.database, params.name);
     return ok({ deleted: true });

@@ -5,16 +5,16 @@ import { adminRequest } from "../../../engine/auth/admin-request.ts";
 import { serverStatisticsRequest } from "../../../engine/auth/figures-request.ts";
 import { requireAccess } from "../../../engine/auth/request-auth.ts";
 import type { HttpBackend } from "../route.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import type { ServerControl } from "../server-control.ts";
-import { Reloaded, ServerStatus } from "../server-control.ts";
+import { ReloadResult, ServerStatus } from "../server-control.ts";
 
 const getServer = route({
   method: "GET",
   path: "/api/v1/server",
   isUnlimited: true,
   summary: "This node: version, addresses, disk, memory, connections and settings",
-  responses: { 200: json("The node that was asked", ServerStatus) },
+  responses: { 200: jsonResponse("The node that was asked", ServerStatus) },
   async handle(_request, backend) {
     return ok(await controlFor(serverStatisticsRequest(), backend).status());
   },
@@ -25,7 +25,7 @@ const reloadSettings = route({
   path: "/api/v1/reload",
   isUnlimited: true,
   summary: "Read the configuration file and the TLS files of this node again",
-  responses: { 200: json("What has changed, and what has not", Reloaded) },
+  responses: { 200: jsonResponse("What has changed, and what has not", ReloadResult) },
   async handle(_request, backend) {
     return ok(controlFor(adminRequest("config|set"), backend).reload());
   },

@@ -10,9 +10,9 @@ import { LOGIN_TTL_MS } from "../../../engine/auth/logins.ts";
 import type { Users } from "../../../engine/auth/users.ts";
 import { describeSession, Session } from "../console/describe-session.ts";
 import { cookieHeader, cookieName, sessionCookies } from "../console/session-cookie.ts";
-import { otherSiteError } from "../cross-origin.ts";
-import type { Browser, HttpBackend, RouteAnswer } from "../route.ts";
-import { json, route, routeGroup, sessionPath as path } from "../route.ts";
+import { crossSiteError } from "../cross-origin.ts";
+import type { BrowserInfo, HttpBackend, RouteResult } from "../route.ts";
+import { jsonResponse, route, routeGroup, sessionPath as path } from "../route.ts";
 import { boolean, object, optional, string } from "../schema.ts";
 
 const BODY_BYTES_MAX = 64 * 1024;
@@ -27,7 +27,9 @@ const getSession = route({
   path,
   summary: "Who is logged in, and what that user may do; it needs no login itself",
   query,
-  responses: { 200: json("The session of the cookie, or of the request's credentials", Session) },
+  responses: {
+    200: jsonResponse("The session of the cookie, or of the request's credentials", Session),
+  },
   async handle({ query: { namespace }, address }, backend) {
     const { users, browser } = partsOf(backend);
     const { authorization } = browser.headers;
@@ -49,11 +51,11 @@ const createSession = route({
   query,
   body: object({ user: string(), password: string() }),
   bodyBytesMax: BODY_BYTES_MAX,
-  responses: { 200: json("The new session", Session) },
+  responses: { 200: jsonResponse("The new session", Session) },
   async handle({ query: { namespace }, body, address }, backend) {
     const { users, browser } = partsOf(backend);
     const { headers, isSecure, isReadOnly } = browser;
-    if (browser.isOfOtherSite) throw otherSiteError(headers, "log in");
+    if (browser.isOfOtherSite) throw crossSiteError(headers, "log in");
     const name = toBinaryString(body.user);
     const password = toBinaryString(body.password);
     await users.verify(name, password, address);
@@ -84,10 +86,10 @@ const deleteSession = route({
   method: "DELETE",
   path,
   summary: "Log out",
-  responses: { 200: json("Whether there was a session", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponse("Whether there was a session", object({ deleted: boolean() })) },
   async handle(_request, backend) {
     const { users, browser } = partsOf(backend);
-    if (browser.isOfOtherSite) throw otherSiteError(browser.headers, "log out");
+    if (browser.isOfOtherSite) throw crossSiteError(browser.headers, "log out");
     const cookies = await endSessions(users, browser);
     return answer({ deleted: cookies.length > 0 }, cookies);
   },
@@ -99,18 +101,21 @@ export const sessionRoutes = routeGroup("Session", { getSession, createSession, 
  * Ends the request's sessions, and returns the Set-Cookie values that delete their cookies. Cookies
  * of other servers on the same host are kept.
  */
-async function endSessions({ logins }: Users, { headers, isSecure }: Browser): Promise<string[]> {
+async function endSessions(
+  { logins }: Users,
+  { headers, isSecure }: BrowserInfo,
+): Promise<string[]> {
   const own = sessionCookies(headers.cookie).filter(({ token }) => logins.find(token));
   await Promise.all(own.map(({ token }) => logins.end(token)));
   return own.map(({ name }) => cookieHeader({ name, token: "" }, { seconds: 0, isSecure }));
 }
 
-function answer(body: object, cookies: readonly string[]): RouteAnswer {
+function answer(body: object, cookies: readonly string[]): RouteResult {
   const set = cookies.length === 0 ? {} : { "set-cookie": [...cookies] };
   return { status: 200, body, headers: { "cache-control": "no-store", ...set } };
 }
 
-function partsOf({ users, browser }: HttpBackend): { users: Users; browser: Browser } {
+function partsOf({ users, browser }: HttpBackend): { users: Users; browser: BrowserInfo } {
   if (users !== undefined && browser !== undefined) return { users, browser };
   throw new CronosError("NOT_FOUND", "This server has no users");
 }

@@ -9,8 +9,8 @@ import { hashedKey } from "../../../models/documents/placement.ts";
 import type { BucketMoveRequest } from "../../../sharding/documents/spread-documents.ts";
 import type { ShardChange, TopicMoveRequest } from "../../../sharding/shard-control.ts";
 import { PARTITIONS_MAX } from "../../../models/events/topics/topic.ts";
-import type { HttpBackend, RouteAnswer } from "../route.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import type { HttpBackend, RouteResult } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, optional, string } from "../schema.ts";
 
 const shard = integer({ minimum: 0, maximum: SHARDS_MAX - 1 });
@@ -48,13 +48,15 @@ const Shards = object(
   },
   { title: "Shards" },
 );
-const responses = { 200: json("The change is stored and continues in the background", Shards) };
+const responses = {
+  200: jsonResponse("The change is stored and continues in the background", Shards),
+};
 
 const getShards = route({
   method: "GET",
   path: "/api/v1/shards",
   summary: "The shards: their slots, sizes and leaders",
-  responses: { 200: json("`shards` is empty if the server runs as one process", Shards) },
+  responses: { 200: jsonResponse("`shards` is empty if the server runs as one process", Shards) },
   async handle(_request, { caller, shards }) {
     if (caller?.account !== undefined) requireAccess(caller.account, serverStatisticsRequest());
     return ok((await shards?.status()) ?? { isMoving: false, drainedNodes: [], shards: [] });
@@ -188,7 +190,7 @@ export const shardRoutes = routeGroup("Operation", {
 async function change(
   { caller, shards }: HttpBackend,
   wanted: () => ShardChange | TopicMoveRequest | BucketMoveRequest,
-): Promise<RouteAnswer> {
+): Promise<RouteResult> {
   if (caller?.account !== undefined) requireAccess(caller.account, adminRequest("failover"));
   if (shards === undefined) {
     const way = "start it, and each node of a cluster, with --processes 2 or more";

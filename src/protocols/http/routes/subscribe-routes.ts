@@ -13,12 +13,12 @@ import {
 } from "../../../engine/operations/event-operations.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../../../models/events/results/result-row.ts";
 import { DeliveryBody, topicName } from "../event-json.ts";
-import { storedText } from "../json-payload.ts";
+import { toPayloadText } from "../json-payload.ts";
 import { SubscriptionStream } from "../subscription-stream.ts";
 import { groupName } from "./group-routes.ts";
 import { publishBytesMax } from "./publish-routes.ts";
 import type { HttpBackend } from "../route.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import {
   anything,
   array,
@@ -131,9 +131,9 @@ const acknowledgeDelivery = route({
   body: object({ result: optional(textOrJson("The event's result, up to 1 MiB")) }),
   isBodyOptional: true,
   bodyBytesMax: publishBytesMax,
-  responses: { 200: json("Acknowledged", Settled) },
+  responses: { 200: jsonResponse("Acknowledged", Settled) },
   async handle({ params, body: { result } }, { encoded }) {
-    const stored = result === undefined ? {} : { result: storedText(result, "body.result") };
+    const stored = result === undefined ? {} : { result: toPayloadText(result, "body.result") };
     checkTextSize("Result", stored.result, RESULT_BYTES_MAX);
     const committedOffset = await encoded.settleEncoded(params.deliveryId, { ok: true, ...stored });
     return ok({ committedOffset });
@@ -153,7 +153,7 @@ const rejectDelivery = route({
     final: optional(boolean({ description: "Make it a dead letter without further attempts" })),
   }),
   isBodyOptional: true,
-  responses: { 200: json("Rejected", Settled) },
+  responses: { 200: jsonResponse("Rejected", Settled) },
   async handle({ params, body: { error = "", stack, delayMs, final } }, { encoded }) {
     const delay = delayMs === undefined ? {} : { delayMs };
     const last = final === true ? { isFinal: true } : {};
@@ -172,7 +172,7 @@ const postponeDelivery = route({
     delayMs: waitMs("Time until it is delivered again"),
     key: optional(boolean({ description: "Postpone all events of its key; needs a perKey limit" })),
   }),
-  responses: { 200: json("Postponed", Settled) },
+  responses: { 200: jsonResponse("Postponed", Settled) },
   async handle({ params, body: { delayMs, key: postponesKey = false } }, { encoded }) {
     const outcome = { ok: false, error: "", delayMs, isPostponed: true, postponesKey } as const;
     return ok({ committedOffset: await encoded.settleEncoded(params.deliveryId, outcome) });
@@ -190,7 +190,10 @@ const extendDelivery = route({
   }),
   isBodyOptional: true,
   responses: {
-    200: json("Extended", object({ ms: integer({ description: "Time left to acknowledge" }) })),
+    200: jsonResponse(
+      "Extended",
+      object({ ms: integer({ description: "Time left to acknowledge" }) }),
+    ),
   },
   async handle({ params, body }, { encoded }) {
     return ok({ ms: await encoded.extendEncoded(params.deliveryId, body.ms) });
@@ -204,9 +207,9 @@ const reportProgress = route({
   summary: "Report the progress of a delivery",
   params: deliveryParams,
   body: object({ progress: textOrJson("Replaces the previous report, up to 16 KiB") }),
-  responses: { 200: json("Stored", object({})) },
+  responses: { 200: jsonResponse("Stored", object({})) },
   async handle({ params, body }, { events }) {
-    await events.reportProgress(params.deliveryId, storedText(body.progress, "body.progress"));
+    await events.reportProgress(params.deliveryId, toPayloadText(body.progress, "body.progress"));
     return ok({});
   },
 });
@@ -218,7 +221,7 @@ const acknowledgeDeliveries = route({
   summary: "Acknowledge many deliveries at once",
   body: object({ deliveryIds: array(deliveryId, { minItems: 1, maxItems: settledIdsMax }) }),
   responses: {
-    200: json(
+    200: jsonResponse(
       "The result",
       object({
         acknowledged: integer(),

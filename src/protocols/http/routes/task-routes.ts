@@ -6,16 +6,16 @@
  */
 import { bulkTaskActions, bulkTaskStates } from "../../../engine/monitor/bulk-task.ts";
 import type { BulkTask } from "../../../engine/monitor/bulk-task.ts";
-import { dueFields, dueTime, topicName } from "../event-json.ts";
+import { dueTimeFields, dueTime, topicName } from "../event-json.ts";
 import {
-  contentFields,
-  errorFields,
-  filterOf,
+  contentFilterFields,
+  errorFilterFields,
+  parseEventFilter,
   stateField,
-  timeFields,
+  timeRangeFields,
 } from "../monitor/filter-fields.ts";
 import { monitorOf } from "../monitor/monitor-of.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import type { Route } from "../route.ts";
 import { array, boolean, integer, number, object, oneOf, optional, string } from "../schema.ts";
 import { groupName } from "./group-routes.ts";
@@ -32,9 +32,9 @@ function requestFields(noun: Noun) {
       topic: optional(topicName),
       group: optional(groupName),
       state: stateField,
-      ...timeFields("due, or for dead letters failed,"),
-      ...contentFields,
-      ...errorFields,
+      ...timeRangeFields("due, or for dead letters failed,"),
+      ...contentFilterFields,
+      ...errorFilterFields,
     },
     {
       title: `${noun}Filter`,
@@ -90,7 +90,7 @@ function routesNamed(noun: Noun): readonly Route[] {
       path: `${path}/{id}/${verb}`,
       summary,
       params,
-      responses: { 200: json("The task; a finished task is unchanged", Task) },
+      responses: { 200: jsonResponse("The task; a finished task is unchanged", Task) },
       async handle({ params: { id } }, backend) {
         return ok(taskJson(await monitorOf(backend).setTaskState(numberOf(id), state)));
       },
@@ -102,12 +102,12 @@ function routesNamed(noun: Noun): readonly Route[] {
       summary: "Start a task; the response comes when it is done, or after 200 ms",
       body: object({
         ...requestFields(noun),
-        ...dueFields("for move the new time, otherwise when the task starts"),
+        ...dueTimeFields("for move the new time, otherwise when the task starts"),
       }),
-      responses: { 201: json("The task", Task) },
+      responses: { 201: jsonResponse("The task", Task) },
       async handle({ body: { at, delayMs, filter, ...rest } }, backend) {
         const time = dueTime({ at, delayMs }, { now: backend.clock.now(), field: "body" });
-        const request = { ...rest, filter: filterOf(filter, "body.filter"), at: time };
+        const request = { ...rest, filter: parseEventFilter(filter, "body.filter"), at: time };
         return { status: 201, body: taskJson(await monitorOf(backend).startTask(request)) };
       },
     }),
@@ -115,7 +115,9 @@ function routesNamed(noun: Noun): readonly Route[] {
       method: "GET",
       path,
       summary: "Unfinished tasks and the last 100 finished ones, newest first",
-      responses: { 200: json("The tasks, without dry runs", object({ [plural]: array(Task) })) },
+      responses: {
+        200: jsonResponse("The tasks, without dry runs", object({ [plural]: array(Task) })),
+      },
       async handle(_request, backend) {
         return ok({ [plural]: (await monitorOf(backend).tasks()).map(taskJson) });
       },
@@ -125,7 +127,7 @@ function routesNamed(noun: Noun): readonly Route[] {
       path: `${path}/{id}`,
       summary: "The progress of a task",
       params,
-      responses: { 200: json("The task", Task) },
+      responses: { 200: jsonResponse("The task", Task) },
       async handle({ params: { id } }, backend) {
         return ok(taskJson(await monitorOf(backend).task(numberOf(id))));
       },

@@ -3,10 +3,10 @@ import { CronosError } from "../../../base/errors.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { topicName } from "../event-json.ts";
 import type { HttpBackend } from "../route.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, optional, string } from "../schema.ts";
 import type { TopicInfo } from "../../../engine/events/events-api.ts";
-import { topicStandingFields } from "../monitor/monitor-json.ts";
+import { topicStatusFields } from "../monitor/monitor-json.ts";
 import { findMonitor } from "../monitor/monitor-of.ts";
 
 const params = object({ topic: topicName });
@@ -45,7 +45,7 @@ export const Topic = object(
     createdAt: integer(),
     paused: boolean({ description: "Whether deliveries of its events are paused" }),
     pending: integer({ description: "Events not yet due" }),
-    ...topicStandingFields,
+    ...topicStatusFields,
   },
   { title: "Topic" },
 );
@@ -67,9 +67,9 @@ const listTopics = route({
   path: "/api/v1/topics",
   operation: eventOperations.listTopics,
   summary: "All topics with their settings",
-  responses: { 200: json("The topics", object({ topics: array(Topic) })) },
+  responses: { 200: jsonResponse("The topics", object({ topics: array(Topic) })) },
   async handle(_request, backend) {
-    return ok({ topics: await withStandings(await backend.events.listTopics(), backend) });
+    return ok({ topics: await withStatus(await backend.events.listTopics(), backend) });
   },
 });
 
@@ -79,10 +79,10 @@ const getTopic = route({
   operation: eventOperations.listTopics,
   summary: "One topic with its settings",
   params,
-  responses: { 200: json("The topic", Topic) },
+  responses: { 200: jsonResponse("The topic", Topic) },
   async handle({ params: { topic } }, backend) {
     const all = await backend.events.listTopics();
-    const [found] = await withStandings(
+    const [found] = await withStatus(
       all.filter((each) => each.topic === topic),
       backend,
     );
@@ -99,7 +99,7 @@ const configureTopic = route({
   params,
   body: SettingsBody,
   isBodyOptional: true,
-  responses: { 200: json("The updated topic", Topic) },
+  responses: { 200: jsonResponse("The updated topic", Topic) },
   async handle({ params: { topic }, body }, { events }) {
     return ok(await events.configureTopic(topic, body));
   },
@@ -112,7 +112,7 @@ function pauseRoute(verb: "pause" | "resume", summary: string) {
     operation: eventOperations.pauseTopic,
     summary,
     params,
-    responses: { 200: json("The updated topic", Topic) },
+    responses: { 200: jsonResponse("The updated topic", Topic) },
     async handle({ params: { topic } }, { events }) {
       return ok(await events.pauseTopic(topic, verb === "pause"));
     },
@@ -125,7 +125,7 @@ const deleteTopic = route({
   operation: eventOperations.deleteTopic,
   summary: "Remove a topic with its events, groups, schedules and dead letters",
   params,
-  responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: { topic } }, { events }) {
     return ok({ deleted: await events.deleteTopic(topic) });
   },
@@ -137,7 +137,7 @@ const listPartitions = route({
   operation: eventOperations.listPartitions,
   summary: "The partitions of a topic",
   params,
-  responses: { 200: json("The partitions", object({ partitions: array(Partition) })) },
+  responses: { 200: jsonResponse("The partitions", object({ partitions: array(Partition) })) },
   async handle({ params: { topic } }, { events }) {
     return ok({ partitions: await events.listPartitions(topic) });
   },
@@ -153,10 +153,7 @@ export const topicRoutes = routeGroup("Topics", {
   listPartitions,
 });
 
-async function withStandings(
-  topics: readonly TopicInfo[],
-  backend: HttpBackend,
-): Promise<object[]> {
+async function withStatus(topics: readonly TopicInfo[], backend: HttpBackend): Promise<object[]> {
   const standings = await findMonitor(backend)?.topics(topics.map(({ topic }) => topic));
   return topics.map((topic, at) => ({ ...topic, ...standings?.[at] }));
 }

@@ -4,7 +4,7 @@ import { globalNamespace } from "../../../engine/common/session-namespace.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
 import { topicName } from "../event-json.ts";
 import type { HttpBackend } from "../route.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { array, boolean, integer, object, optional, record, string } from "../schema.ts";
 import { groupName } from "./group-routes.ts";
 
@@ -48,7 +48,7 @@ const putWebhook = route({
     ),
     headers: optional(record(string(), { description: "Sent with each request; default none" })),
   }),
-  responses: { 200: json("The webhook", Webhook) },
+  responses: { 200: jsonResponse("The webhook", Webhook) },
   async handle({ params: name, body }, backend) {
     const { webhooks, caller } = webhooksOf(backend);
     return ok(await webhooks.put(caller, name, body));
@@ -61,7 +61,7 @@ const deleteWebhook = route({
   operation: eventOperations.createGroup,
   summary: "Delete a webhook; the events of its group then wait",
   params,
-  responses: { 200: json("Whether it existed", object({ deleted: boolean() })) },
+  responses: { 200: jsonResponse("Whether it existed", object({ deleted: boolean() })) },
   async handle({ params: name }, backend) {
     const { webhooks, caller } = webhooksOf(backend);
     return ok({ deleted: await webhooks.delete(caller, name) });
@@ -73,7 +73,7 @@ const listWebhooks = route({
   path: "/api/v1/webhooks",
   operation: eventOperations.listGroups,
   summary: "The webhooks of the namespace",
-  responses: { 200: json("Without their secrets", object({ webhooks: array(Webhook) })) },
+  responses: { 200: jsonResponse("Without their secrets", object({ webhooks: array(Webhook) })) },
   async handle(_request, backend) {
     const { webhooks, caller } = webhooksOf(backend);
     return ok({ webhooks: await webhooks.list(caller) });

@@ -21,12 +21,12 @@ import { eventIdCharsMax } from "../event-json.ts";
 import { checkExactJson } from "../json-payload.ts";
 import { findMonitor } from "../monitor/monitor-of.ts";
 import type { HttpBackend } from "../route.ts";
-import { json, ok, route, routeGroup } from "../route.ts";
+import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { anything, array, boolean, integer, object, oneOf, optional, string } from "../schema.ts";
 import { guardedStore } from "../workflows/guarded-store.ts";
-import { workflowNeeds } from "../workflows/workflow-needs.ts";
+import { workflowPermissions } from "../workflows/workflow-needs.ts";
 import type { WorkflowAction } from "../workflows/workflow-needs.ts";
-import { after, limit, next } from "./event-routes.ts";
+import { afterToken, pageLimit, nextToken } from "./event-routes.ts";
 import { publishBytesMax } from "./publish-routes.ts";
 
 const runsPath = "/api/v1/workflows/{workflow}/runs";
@@ -98,7 +98,7 @@ const listWorkflows = route({
   path: "/api/v1/workflows",
   operation: eventOperations.listTopics,
   summary: "The workflows that have had a run or a worker",
-  responses: { 200: json("The workflows", object({ workflows: array(Workflow) })) },
+  responses: { 200: jsonResponse("The workflows", object({ workflows: array(Workflow) })) },
   async handle(_request, backend) {
     const topics = (await backend.events.listTopics()).filter(({ topic }) => {
       return topic.startsWith(WORKFLOW_PREFIX) && topic !== WORKFLOW_PREFIX;
@@ -118,8 +118,14 @@ const listWorkflowRuns = route({
   path: runsPath,
   summary: "The runs of a workflow, ordered by id",
   params: workflowParams,
-  query: object({ state: optional(runState), limit: optional(limit), after: optional(after) }),
-  responses: { 200: json("A page", object({ items: array(RunSummary), next: optional(next) })) },
+  query: object({
+    state: optional(runState),
+    limit: optional(pageLimit),
+    after: optional(afterToken),
+  }),
+  responses: {
+    200: jsonResponse("A page", object({ items: array(RunSummary), next: optional(nextToken) })),
+  },
   async handle({ params: { workflow }, query }, backend) {
     return ok(await authorize(backend, "read", workflow).workflows.list(workflow, query));
   },
@@ -130,7 +136,7 @@ const getWorkflowRun = route({
   path: runPath,
   summary: "A run with its input, result, steps and signals",
   params: runParams,
-  responses: { 200: json("The run", Run) },
+  responses: { 200: jsonResponse("The run", Run) },
   async handle({ params: { workflow, id } }, backend) {
     const run = await authorize(backend, "read", workflow).workflows.get(workflow, id);
     if (run === undefined) {
@@ -161,8 +167,8 @@ const startWorkflowRun = route({
   }),
   bodyBytesMax: publishBytesMax,
   responses: {
-    200: json("A run with this id exists: nothing was changed", Started),
-    201: json("Started", Started),
+    200: jsonResponse("A run with this id exists: nothing was changed", Started),
+    201: jsonResponse("Started", Started),
   },
   async handle({ params: { workflow }, body: { id, input, retentionMs } }, backend) {
     const { store, namespace } = authorize(backend, "start", workflow);
@@ -190,7 +196,10 @@ const signalWorkflowRun = route({
   }),
   bodyBytesMax: publishBytesMax,
   responses: {
-    200: json("False if the run is completed or cancelled", object({ signalled: boolean() })),
+    200: jsonResponse(
+      "False if the run is completed or cancelled",
+      object({ signalled: boolean() }),
+    ),
   },
   async handle({ params: { workflow, id }, body: { name, data } }, backend) {
     const { workflows } = authorize(backend, "signal", workflow);
@@ -206,7 +215,7 @@ const cancelWorkflowRun = route({
   summary: "Cancel a run and its children",
   params: runParams,
   responses: {
-    200: json("False if the run is unknown or has ended", object({ cancelled: boolean() })),
+    200: jsonResponse("False if the run is unknown or has ended", object({ cancelled: boolean() })),
   },
   async handle({ params: { workflow, id } }, backend) {
     const { workflows } = authorize(backend, "cancel", workflow);
@@ -219,7 +228,9 @@ const retryWorkflowRun = route({
   path: `${runPath}/retry`,
   summary: "Continue a failed run at the step that failed",
   params: runParams,
-  responses: { 200: json("False if the run has not failed", object({ retried: boolean() })) },
+  responses: {
+    200: jsonResponse("False if the run has not failed", object({ retried: boolean() })),
+  },
   async handle({ params: { workflow, id } }, backend) {
     const { workflows } = authorize(backend, "retry", workflow);
     return ok({ retried: await workflows.retry(workflow, id) });
@@ -241,7 +252,7 @@ function authorize({ library, caller }: HttpBackend, action: WorkflowAction, wor
   const { account, namespace = globalNamespace.name } = caller ?? {};
   checkWorkflowName(workflow);
   if (account !== undefined) {
-    const needs = workflowNeeds(action, homeOf({ workflow }), namespace);
+    const needs = workflowPermissions(action, homeOf({ workflow }), namespace);
     for (const request of needs) requireAccess(account, request);
   }
   if (library === undefined) throw new CronosError("NOT_FOUND", "This server has no workflows");

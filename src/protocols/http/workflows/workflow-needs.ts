@@ -15,7 +15,7 @@ const EXAMPLES_MAX = 64;
 export type WorkflowAction = "read" | "start" | "signal" | "cancel" | "retry";
 
 /** `topic` is the name of the workflow's topic and bucket. */
-export function workflowNeeds(
+export function workflowPermissions(
   action: WorkflowAction,
   topic: string,
   namespace: string,

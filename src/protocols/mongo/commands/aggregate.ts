@@ -9,18 +9,18 @@ import type { AggregateRequest, MaybePromise } from "../../../engine/documents/d
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
-import { placeOf, withAction } from "../access.ts";
-import type { Call, CommandRows, OperationCall } from "../command.ts";
-import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
-import { FoundDocuments } from "../cursors/batch-source.ts";
+import { commandScope, withAccessDetails } from "../access.ts";
+import type { CommandCall, CommandDefinitions, OperationCall } from "../command.ts";
+import { replyWithCursor } from "../cursors/answer-with-cursor.ts";
+import { QueryBatchSource } from "../cursors/batch-source.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
-import type { Answer } from "../request/answer.ts";
+import type { CommandReply } from "../request/answer.ts";
 import { aggregateArguments, aggregateRequest } from "../request/aggregate-request.ts";
-import { Fields } from "../request/fields.ts";
+import { FieldReader } from "../request/fields.ts";
 import { openChangeStream, STREAM_WAIT_MS } from "./change-streams.ts";
-import { explained } from "./explain.ts";
-import { furtherStages } from "./further-stages.ts";
-import { specialStages } from "./special-stages.ts";
+import { explainQuery } from "./explain.ts";
+import { runRemainingStages } from "./further-stages.ts";
+import { serverInfoStages } from "./special-stages.ts";
 
 /** The name of the first stage, with its argument. */
 function firstStage(pipeline: BsonArray): readonly [name: string, argument: BsonValue] {
@@ -30,7 +30,7 @@ function firstStage(pipeline: BsonArray): readonly [name: string, argument: Bson
 }
 
 /** Rejects the read concern "linearizable" for a pipeline that ends with $out or $merge. */
-function checkReadConcern({ args }: Call, pipeline: BsonArray): void {
+function checkReadConcern({ args }: CommandCall, pipeline: BsonArray): void {
   if (args.document("readConcern")?.get("level") !== "linearizable") return;
   const last = pipeline.at(-1);
   const [stage = ""] = isDocument(last) ? last.keys() : [];
@@ -39,17 +39,17 @@ function checkReadConcern({ args }: Call, pipeline: BsonArray): void {
   throw mqlError("InvalidOptions", text);
 }
 
-function aggregate(call: Call): MaybePromise<Answer> {
+function aggregate(call: CommandCall): MaybePromise<CommandReply> {
   const { args } = call;
   const request = aggregateRequest(args);
   checkReadConcern(call, request.pipeline);
-  if (args.flag("explain") === true) return explained(call, request);
+  if (args.flag("explain") === true) return explainQuery(call, request);
   const cursor = args.document("cursor");
   if (cursor === undefined) {
     const text = "The 'cursor' option is required, except for aggregate with the explain argument";
     throw mqlError("FailedToParse", text);
   }
-  const options = Fields.of("cursor", cursor);
+  const options = FieldReader.of("cursor", cursor);
   for (const name of cursor.keys()) options.checkName(name, ["batchSize"]);
   const { database } = args;
   const ns = `${database}.${request.bucket === "" ? "$cmd.aggregate" : request.bucket}`;
@@ -59,37 +59,37 @@ function aggregate(call: Call): MaybePromise<Answer> {
   const waitMs = isStream ? STREAM_WAIT_MS : undefined;
   const bucket = isStream || request.bucket === "" ? undefined : request.bucket;
   return andThen(source, (found) => {
-    return answerWithCursor(call, { ns, source: found, batchSize, waitMs, bucket });
+    return replyWithCursor(call, { ns, source: found, batchSize, waitMs, bucket });
   });
 }
 
-function sourceOf(call: Call, request: AggregateRequest): MaybePromise<BatchSource> {
+function sourceOf(call: CommandCall, request: AggregateRequest): MaybePromise<BatchSource> {
   const { pipeline } = request;
   const [name, argument] = firstStage(pipeline);
   if (name === "$changeStream") return openChangeStream(call, request, argument);
-  const special = specialStages.get(name);
+  const special = serverInfoStages.get(name);
   if (special === undefined) {
     const { documents } = call.client.server;
     return andThen(documents.aggregate(call.context, request), (found) => {
-      return new FoundDocuments(found);
+      return new QueryBatchSource(found);
     });
   }
   return andThen(special(call, request.bucket, argument), (found) => {
-    return furtherStages(call, found, request);
+    return runRemainingStages(call, found, request);
   });
 }
 
 /** Stages that show no documents, and are allowed for roles that only monitor. */
 const statistics: ReadonlySet<string> = new Set(["$collStats", "$indexStats", "$currentOp"]);
 
-function operationsIn(call: Call): readonly OperationCall[] {
+function operationsIn(call: CommandCall): readonly OperationCall[] {
   const pipeline = call.args.value("pipeline");
-  const own = { ...placeOf(call), operation: documentOperations.aggregate, args: [pipeline] };
+  const own = { ...commandScope(call), operation: documentOperations.aggregate, args: [pipeline] };
   const isStatistics = isArray(pipeline) && statistics.has(firstStage(pipeline)[0]);
-  return [isStatistics ? withAction(own, { rules: [statisticsRule] }) : own];
+  return [isStatistics ? withAccessDetails(own, { rules: [statisticsRule] }) : own];
 }
 
-export const aggregateCommands: CommandRows = {
+export const aggregateCommands: CommandDefinitions = {
   aggregate: {
     takes: aggregateArguments,
     operations: operationsIn,

@@ -10,18 +10,18 @@ import { documentOperations } from "../../../engine/operations/document-operatio
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
-import type { Call, CommandRows, OperationCall } from "../command.ts";
-import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
-import { ListedDocuments } from "../cursors/batch-source.ts";
-import type { Answer } from "../request/answer.ts";
-import { Fields } from "../request/fields.ts";
+import type { CommandCall, CommandDefinitions, OperationCall } from "../command.ts";
+import { replyWithCursor } from "../cursors/answer-with-cursor.ts";
+import { ArrayBatchSource } from "../cursors/batch-source.ts";
+import type { CommandReply } from "../request/answer.ts";
+import { FieldReader } from "../request/fields.ts";
 import { splitNamespace } from "../request/names.ts";
-import { statementOnce } from "../request/once.ts";
-import { maxTimeIn } from "../request/query-options.ts";
-import { RawFields } from "../request/raw-fields.ts";
+import { retryableStatementId } from "../request/once.ts";
+import { readMaxTimeMs } from "../request/query-options.ts";
+import { RawFieldReader } from "../request/raw-fields.ts";
 import { runBatch } from "../request/batches.ts";
-import { checkCount } from "../request/statements.ts";
-import { listed, updateIn, withConstants } from "./writes.ts";
+import { checkStatementCount } from "../request/statements.ts";
+import { omitIfEmpty, readUpdateSpec, withConstants } from "./writes.ts";
 
 const kinds = ["insert", "update", "delete"] as const;
 type Kind = (typeof kinds)[number];
@@ -41,20 +41,20 @@ interface Target {
 
 interface Statement extends Target {
   readonly kind: Kind;
-  readonly fields: RawFields;
+  readonly fields: RawFieldReader;
 }
 
 /** Returns the collections that the command lists in nsInfo. */
-function targetsOf(call: Call): readonly Target[] {
+function targetsOf(call: CommandCall): readonly Target[] {
   return call.args.documents("nsInfo").map((bytes) => {
-    const fields = new RawFields("bulkWrite.nsInfo", bytes).checkAll(["ns", "collectionUUID"]);
+    const fields = new RawFieldReader("bulkWrite.nsInfo", bytes).checkAll(["ns", "collectionUUID"]);
     const [database, collection] = splitNamespace(fields.text("ns") ?? fields.missing("ns"));
     return { database, collection };
   });
 }
 
 function statementOf(bytes: Buffer, targets: readonly Target[]): Statement {
-  const fields = new RawFields("bulkWrite.ops", bytes);
+  const fields = new RawFieldReader("bulkWrite.ops", bytes);
   const kind = kinds.find((each) => each === fields.first);
   if (kind === undefined) {
     throw mqlError(40415, `BSON field 'bulkWrite.${fields.first}' is an unknown field.`);
@@ -71,7 +71,7 @@ const { insertMany, updateMany, deleteMany } = documentOperations;
 const operationOf = { insert: insertMany, update: updateMany, delete: deleteMany };
 
 /** Returns one operation for each distinct pair of statement kind and collection. */
-function operationsIn(call: Call): readonly OperationCall[] {
+function operationsIn(call: CommandCall): readonly OperationCall[] {
   const targets = targetsOf(call);
   const found = new Map<string, OperationCall>();
   for (const bytes of call.args.documents("ops")) {
@@ -98,25 +98,25 @@ interface Counts {
   nDeleted: number;
 }
 
-interface Place {
+interface StatementContext {
   readonly documents: Documents;
   readonly context: CallContext;
-  readonly args: Call["args"];
+  readonly args: CommandCall["args"];
   readonly once: Once | undefined;
 }
 
-function runStatement(outer: Place, statement: Statement): MaybePromise<Outcome> {
+function runStatement(outer: StatementContext, statement: Statement): MaybePromise<Outcome> {
   const place = { ...outer, context: outer.context.inNamespace(statement.database) };
   if (statement.kind === "insert") return runInsert(place, statement);
   return statement.kind === "update" ? runUpdate(place, statement) : runDelete(place, statement);
 }
 
-function runInsert(place: Place, statement: Statement): MaybePromise<Outcome> {
+function runInsert(place: StatementContext, statement: Statement): MaybePromise<Outcome> {
   const { documents, context, args, once } = place;
   const { collection: bucket, fields } = statement;
   const bypassValidation = args.flag("bypassDocumentValidation");
   const request = { bucket, documents: [fields.bytes("document")], bypassValidation, once };
-  const result = documents.insert(context, { ...request, maxTimeMs: maxTimeIn(args) });
+  const result = documents.insert(context, { ...request, maxTimeMs: readMaxTimeMs(args) });
   return andThen(result, ({ failed, repeated }) => {
     const [failure] = failed;
     if (failure !== undefined) throw failure.error;
@@ -124,10 +124,10 @@ function runInsert(place: Place, statement: Statement): MaybePromise<Outcome> {
   });
 }
 
-function runUpdate(place: Place, statement: Statement): MaybePromise<Outcome> {
+function runUpdate(place: StatementContext, statement: Statement): MaybePromise<Outcome> {
   const { documents, context, args, once } = place;
   const { collection: bucket, fields } = statement;
-  const update = updateIn(fields, "updateMods");
+  const update = readUpdateSpec(fields, "updateMods");
   const isMulti = fields.flag("multi") === true;
   const isUpsert = fields.flag("upsert");
   const result = documents.update(context, {
@@ -142,7 +142,7 @@ function runUpdate(place: Place, statement: Statement): MaybePromise<Outcome> {
     sort: fields.document("sort"),
     let: withConstants(args.document("let"), fields.document("constants")),
     bypassValidation: args.flag("bypassDocumentValidation"),
-    maxTimeMs: maxTimeIn(args),
+    maxTimeMs: readMaxTimeMs(args),
     once,
   });
   return andThen(result, ({ matched, modified, upsertedId, isRepeated }) => {
@@ -156,7 +156,7 @@ function runUpdate(place: Place, statement: Statement): MaybePromise<Outcome> {
   });
 }
 
-function runDelete(place: Place, statement: Statement): MaybePromise<Outcome> {
+function runDelete(place: StatementContext, statement: Statement): MaybePromise<Outcome> {
   const { documents, context, args, once } = place;
   const { collection: bucket, fields } = statement;
   const result = documents.delete(context, {
@@ -166,7 +166,7 @@ function runDelete(place: Place, statement: Statement): MaybePromise<Outcome> {
     collation: fields.document("collation"),
     hint: fields.hint(),
     let: args.document("let"),
-    maxTimeMs: maxTimeIn(args),
+    maxTimeMs: readMaxTimeMs(args),
     once,
   });
   return andThen(result, ({ deletedIds: { length }, isRepeated }) => {
@@ -174,11 +174,11 @@ function runDelete(place: Place, statement: Statement): MaybePromise<Outcome> {
   });
 }
 
-function bulkWrite(call: Call): MaybePromise<Answer> {
+function bulkWrite(call: CommandCall): MaybePromise<CommandReply> {
   const { args, context, client } = call;
   const targets = targetsOf(call);
   const statements = args.documents("ops").map((bytes) => statementOf(bytes, targets));
-  checkCount(statements.length);
+  checkStatementCount(statements.length);
   for (const { kind } of statements) client.server.traffic.operations[kind]++;
   const { documents } = client.server;
   const repeated: number[] = [];
@@ -190,7 +190,7 @@ function bulkWrite(call: Call): MaybePromise<Answer> {
     run: (idx) => {
       const statement = statements[idx] as Statement;
       const isMulti = statement.fields.flag("multi") === true;
-      const once = statementOnce(call, idx, isMulti ? "multi=true" : undefined);
+      const once = retryableStatementId(call, idx, isMulti ? "multi=true" : undefined);
       return andThen(runStatement({ documents, context, args, once }, statement), (outcome) => {
         for (const [name, count] of Object.entries(outcome.counted)) {
           counts[name as keyof Counts] += count;
@@ -208,20 +208,20 @@ function bulkWrite(call: Call): MaybePromise<Answer> {
       outcomes.set(Number(idx), documentOf({ ok: 0, idx, ...rest, n: 0, nModified }));
     }
     const ordered = [...outcomes].toSorted(([a], [b]) => a - b);
-    const source = new ListedDocuments(ordered.map(([, outcome]) => encodeDocument(outcome)));
-    const retriedStmtIds = listed(repeated);
+    const source = new ArrayBatchSource(ordered.map(([, outcome]) => encodeDocument(outcome)));
+    const retriedStmtIds = omitIfEmpty(repeated);
     const others = documentOf({ nErrors: found.length, ...counts, retriedStmtIds });
     const ns = "admin.$cmd.bulkWrite";
-    return answerWithCursor(call, { ns, source, batchSize: size(args), others });
+    return replyWithCursor(call, { ns, source, batchSize: size(args), others });
   });
 }
 
-function size(args: Call["args"]): number {
+function size(args: CommandCall["args"]): number {
   const cursor = args.document("cursor") ?? new Map<string, BsonValue>();
-  return Fields.of("bulkWrite.cursor", cursor).count("batchSize") ?? Number.POSITIVE_INFINITY;
+  return FieldReader.of("bulkWrite.cursor", cursor).count("batchSize") ?? Number.POSITIVE_INFINITY;
 }
 
-export const bulkWriteCommands: CommandRows = {
+export const bulkWriteCommands: CommandDefinitions = {
   bulkWrite: {
     takes: [
       "ops",

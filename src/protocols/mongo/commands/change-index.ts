@@ -9,13 +9,13 @@ import type {
 } from "../../../engine/documents/documents-api.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import type { Call } from "../command.ts";
-import { Fields } from "../request/fields.ts";
+import type { CommandCall } from "../command.ts";
+import { FieldReader } from "../request/fields.ts";
 
 const options = ["expireAfterSeconds", "hidden", "unique", "prepareUnique", "forceNonUnique"];
 
 export function changeIndex(
-  { args, client, context }: Call,
+  { args, client, context }: CommandCall,
   bucket: string,
   spec: BsonDocument,
 ): MaybePromise<BsonDocument> {
@@ -35,7 +35,7 @@ export function changeIndex(
 }
 
 function changeIn(spec: BsonDocument): IndexChange {
-  const fields = Fields.of("collMod.index", spec);
+  const fields = FieldReader.of("collMod.index", spec);
   for (const name of spec.keys()) fields.checkName(name, ["name", "keyPattern", ...options]);
   const index = fields.text("name") ?? fields.document("keyPattern");
   if (index === undefined) {

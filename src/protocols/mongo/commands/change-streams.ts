@@ -6,14 +6,14 @@ import { andThen } from "../../../engine/documents/soon.ts";
 import { notSupportedOnViewError } from "../../../engine/documents/view-definition.ts";
 import { fieldOf } from "../../../mql/mql-document.ts";
 import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
-import { timeOf } from "../cluster-time.ts";
-import type { Call } from "../command.ts";
+import { timestampToMs } from "../cluster-time.ts";
+import type { CommandCall } from "../command.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
-import { ChangeStream, checkStages } from "../cursors/change-stream.ts";
-import type { ShownDocuments } from "../cursors/change-stream.ts";
-import { Fields } from "../request/fields.ts";
+import { ChangeStream, checkChangeStreamStages } from "../cursors/change-stream.ts";
+import type { ChangeEventOptions } from "../cursors/change-stream.ts";
+import { FieldReader } from "../request/fields.ts";
 import { isViewInfo } from "../view-options.ts";
-import { furtherStages } from "./further-stages.ts";
+import { runRemainingStages } from "./further-stages.ts";
 
 /** How long getMore waits for changes if the client sets no maxTimeMS. */
 export const STREAM_WAIT_MS = 1000;
@@ -29,7 +29,7 @@ const options = [
 ] as const;
 
 export function openChangeStream(
-  call: Call,
+  call: CommandCall,
   request: AggregateRequest,
   argument: BsonValue,
 ): MaybePromise<BatchSource> {
@@ -38,10 +38,10 @@ export function openChangeStream(
   if (!isDocument(argument)) {
     throw mqlError(50808, "$changeStream stage expects a document as argument");
   }
-  const fields = Fields.of("$changeStream", argument);
+  const fields = FieldReader.of("$changeStream", argument);
   for (const name of argument.keys()) fields.checkName(name, options);
   const stages = request.pipeline.slice(1);
-  checkStages(stages);
+  checkChangeStreamStages(stages);
   const isEverywhere = fields.flag("allChangesForCluster");
   if (isEverywhere === true && (args.database !== "admin" || request.bucket !== "")) {
     const text = "A $changeStream with 'allChangesForCluster: true' may only be opened on the";
@@ -66,11 +66,11 @@ export function openChangeStream(
 
 /** Runs change events through the stages that follow $changeStream. */
 async function transformed(
-  call: Call,
+  call: CommandCall,
   events: readonly BsonDocument[],
   request: AggregateRequest,
 ): Promise<BatchSource> {
-  const source = await furtherStages(call, events, request);
+  const source = await runRemainingStages(call, events, request);
   if (request.pipeline.length === 1) return source;
   return {
     async next(count) {
@@ -105,7 +105,7 @@ function tokenIn(id: BsonValue | undefined): BsonValue | undefined {
 /**
  * Returns a function that checks whether a collection currently has pre- and post-images enabled.
  */
-function imagesOf({ client }: Call): ShownDocuments["hasImages"] {
+function imagesOf({ client }: CommandCall): ChangeEventOptions["hasImages"] {
   const { documents, engine } = client.server;
   const { context } = engine.openSession();
   return ({ namespace, bucket }) => {
@@ -116,7 +116,7 @@ function imagesOf({ client }: Call): ShownDocuments["hasImages"] {
   };
 }
 
-function resumeToken(fields: Fields): string | undefined {
+function resumeToken(fields: FieldReader): string | undefined {
   const resumeAfter = fields.document("resumeAfter");
   const startAfter = fields.document("startAfter");
   if (resumeAfter !== undefined && startAfter !== undefined) {
@@ -130,10 +130,10 @@ function resumeToken(fields: Fields): string | undefined {
   throw mqlError("InvalidResumeToken", "A resume token must be {_data: a string}");
 }
 
-function startTime(fields: Fields): number | undefined {
+function startTime(fields: FieldReader): number | undefined {
   const time = fields.value("startAtOperationTime");
   if (time === undefined) return undefined;
-  if (time instanceof Timestamp) return timeOf(time);
+  if (time instanceof Timestamp) return timestampToMs(time);
   const text = "BSON field '$changeStream.startAtOperationTime' must be of the type 'timestamp'";
   throw mqlError("TypeMismatch", text);
 }
@@ -141,7 +141,7 @@ function startTime(fields: Fields): number | undefined {
 const documentModes = ["default", "updateLookup", "whenAvailable", "required"] as const;
 const beforeModes = ["off", "whenAvailable", "required"] as const;
 
-function shownDocuments(fields: Fields): Omit<ShownDocuments, "hasImages"> {
+function shownDocuments(fields: FieldReader): Omit<ChangeEventOptions, "hasImages"> {
   return {
     ofUpdates: chosen(fields, "fullDocument", documentModes),
     before: chosen(fields, "fullDocumentBeforeChange", beforeModes),
@@ -149,7 +149,11 @@ function shownDocuments(fields: Fields): Omit<ShownDocuments, "hasImages"> {
   };
 }
 
-function chosen<T extends string>(fields: Fields, name: string, modes: readonly [T, ...T[]]): T {
+function chosen<T extends string>(
+  fields: FieldReader,
+  name: string,
+  modes: readonly [T, ...T[]],
+): T {
   const text = fields.text(name) ?? modes[0];
   const mode = modes.find((each) => each === text);
   if (mode !== undefined) return mode;

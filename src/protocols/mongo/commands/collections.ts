@@ -11,18 +11,18 @@ import type {
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
-import { onCollection, onDatabase } from "../access.ts";
-import { cappedOptions, changedLimits } from "../capped.ts";
-import { describeIdIndex, describeOptions } from "../describe-definitions.ts";
-import { expiringOptions, isTimeseries } from "../expiring.ts";
-import { createOperations, isViewInfo, viewOptions } from "../view-options.ts";
-import type { Call, CommandRows, OperationCall } from "../command.ts";
-import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
-import { ListedDocuments } from "../cursors/batch-source.ts";
-import type { Answer } from "../request/answer.ts";
-import { Fields } from "../request/fields.ts";
-import { collectionIn, splitNamespace } from "../request/names.ts";
-import { matcher, requireAdmin } from "./databases.ts";
+import { collectionOperation, databaseOperation } from "../access.ts";
+import { cappedOptions, changedCappedLimits } from "../capped.ts";
+import { describeIdIndex, describeCollectionOptions } from "../describe-definitions.ts";
+import { parseCollectionExpiry, isTimeseries } from "../expiring.ts";
+import { operationsOfCreate, isViewInfo, viewOptions } from "../view-options.ts";
+import type { CommandCall, CommandDefinitions, OperationCall } from "../command.ts";
+import { replyWithCursor } from "../cursors/answer-with-cursor.ts";
+import { ArrayBatchSource } from "../cursors/batch-source.ts";
+import type { CommandReply } from "../request/answer.ts";
+import { FieldReader } from "../request/fields.ts";
+import { requireCollectionName, splitNamespace } from "../request/names.ts";
+import { compileListFilter, requireAdminDatabase } from "./databases.ts";
 import { changeIndex } from "./change-index.ts";
 
 const levels = ["off", "strict", "moderate"] as const;
@@ -39,9 +39,9 @@ const storageOptions = [
   images,
 ] as const;
 /** Options that request an unsupported kind of collection. */
-const missingKinds = ["encryptedFields"];
+const unsupportedKinds = ["encryptedFields"];
 
-function optionsIn(args: Fields): BucketOptions {
+function optionsIn(args: FieldReader): BucketOptions {
   const level = args.text("validationLevel");
   const action = args.text("validationAction");
   return {
@@ -62,13 +62,13 @@ function oneOf<T extends string>(text: string, values: readonly T[], field: stri
  * Validates the clusteredIndex option. It changes nothing in storage, because documents are always
  * ordered by _id.
  */
-function clusteredIndexOf(args: Fields): BsonDocument {
+function clusteredIndexOf(args: FieldReader): BsonDocument {
   const spec = args.value(clusteredIndex);
   if (!isDocument(spec)) {
     const text = "is only supported for specific internal collections and vice versa";
     throw mqlError(5979703, `The 'clusteredIndex' legacy format {clusteredIndex: <bool>} ${text}`);
   }
-  const fields = Fields.of("create.clusteredIndex", spec);
+  const fields = FieldReader.of("create.clusteredIndex", spec);
   for (const name of spec.keys()) fields.checkName(name, ["v", "key", "unique", "name"]);
   const key = fields.document("key") ?? fields.missing("key");
   const unique = fields.flag("unique") ?? fields.missing("unique");
@@ -83,10 +83,10 @@ function clusteredIndexOf(args: Fields): BsonDocument {
   return documentOf({ v: 2, key, name: fields.text("name") ?? "_id_", unique });
 }
 
-function create({ args, client, context }: Call): MaybePromise<Answer> {
-  const bucket = collectionIn(args);
-  const { options: expiring, expiry } = expiringOptions(args);
-  for (const kind of missingKinds) {
+function create({ args, client, context }: CommandCall): MaybePromise<CommandReply> {
+  const bucket = requireCollectionName(args);
+  const { options: expiring, expiry } = parseCollectionExpiry(args);
+  for (const kind of unsupportedKinds) {
     const value = args.value(kind);
     if (value === undefined || value === false) continue;
     throw mqlError("CommandNotSupported", `Collections with '${kind}' are not supported`);
@@ -106,8 +106,8 @@ function create({ args, client, context }: Call): MaybePromise<Answer> {
   return andThen(documents.createIndexes(context, bucket, [expiry]), () => new Map());
 }
 
-function drop({ args, client, context }: Call): BsonDocument {
-  const bucket = collectionIn(args);
+function drop({ args, client, context }: CommandCall): BsonDocument {
+  const bucket = requireCollectionName(args);
   const { documents } = client.server;
   const info = documents.findBucket(context, bucket);
   if (info === undefined) return new Map();
@@ -123,13 +123,13 @@ interface Renaming {
   readonly to: readonly [database: string, collection: string];
 }
 
-function renamingOf({ args }: Call): Renaming {
+function renamingOf({ args }: CommandCall): Renaming {
   const from = args.text(args.name) ?? args.missing(args.name);
   const to = args.text("to") ?? args.missing("to");
   return { from: splitNamespace(from), to: splitNamespace(to) };
 }
 
-function renameOperations(call: Call): readonly OperationCall[] {
+function renameOperations(call: CommandCall): readonly OperationCall[] {
   const {
     from: [namespace, bucket],
     to,
@@ -138,8 +138,8 @@ function renameOperations(call: Call): readonly OperationCall[] {
   return [{ namespace, bucket, operation: documentOperations.rename, args }];
 }
 
-function rename(call: Call): BsonDocument {
-  requireAdmin(call);
+function rename(call: CommandCall): BsonDocument {
+  requireAdminDatabase(call);
   const { args, client } = call;
   const { from, to } = renamingOf(call);
   const [namespace, bucket] = to;
@@ -157,9 +157,9 @@ function rename(call: Call): BsonDocument {
   return new Map();
 }
 
-function collMod(call: Call): MaybePromise<Answer> {
+function collMod(call: CommandCall): MaybePromise<CommandReply> {
   const { args, client, context } = call;
-  const bucket = collectionIn(args);
+  const bucket = requireCollectionName(args);
   const { documents } = client.server;
   const info = documents.findBucket(context, bucket);
   if (info === undefined) throw mqlError("NamespaceNotFound", "ns does not exist");
@@ -182,16 +182,16 @@ function collMod(call: Call): MaybePromise<Answer> {
  * Returns `options.others` with collMod's changes to pre- and post-images and capped limits, or
  * undefined if there are no such changes.
  */
-function changedOthers({ options }: BucketInfo, args: Fields): BsonDocument | undefined {
+function changedOthers({ options }: BucketInfo, args: FieldReader): BsonDocument | undefined {
   const withImages = documentOf({ [images]: args.document(images) });
-  const given = [...withImages, ...changedLimits(options, args)];
+  const given = [...withImages, ...changedCappedLimits(options, args)];
   return given.length === 0 ? undefined : new Map([...(options.others ?? []), ...given]);
 }
 
-function listCollections(call: Call): MaybePromise<Answer> {
+function listCollections(call: CommandCall): MaybePromise<CommandReply> {
   const { args, client, context } = call;
   const isNameOnly = args.flag("nameOnly") === true;
-  const matches = matcher(args.document("filter"));
+  const matches = compileListFilter(args.document("filter"));
   const { access } = client.account;
   const needs = documentOperations.list.needs([], { namespace: args.database });
   const seesAll = access.isUnrestricted || needs.every((each) => access.roles.allows(each));
@@ -208,14 +208,14 @@ function listCollections(call: Call): MaybePromise<Answer> {
       return encodeDocument(documentOf({ name: document.get("name"), type: document.get("type") }));
     });
   const cursor = args.document("cursor") ?? new Map<string, BsonValue>();
-  const batchSize = Fields.of("listCollections.cursor", cursor).count("batchSize");
+  const batchSize = FieldReader.of("listCollections.cursor", cursor).count("batchSize");
   const ns = `${args.database}.$cmd.listCollections`;
-  return answerWithCursor(call, { ns, source: new ListedDocuments(documents), batchSize });
+  return replyWithCursor(call, { ns, source: new ArrayBatchSource(documents), batchSize });
 }
 
 function describe(info: BucketInfo): BsonDocument {
   const { name, uuid, options } = info;
-  const shown = describeOptions(options);
+  const shown = describeCollectionOptions(options);
   if (isViewInfo(info)) {
     return documentOf({ name, type: "view", options: shown, info: documentOf({ readOnly: true }) });
   }
@@ -238,16 +238,16 @@ const createFields =
   );
 const validation = ["validator", "validationLevel", "validationAction"] as const;
 
-export const collectionCommands: CommandRows = {
+export const collectionCommands: CommandDefinitions = {
   create: {
-    takes: [...createFields, ...validation, ...storageOptions, ...missingKinds, clusteredIndex],
-    operations: createOperations,
+    takes: [...createFields, ...validation, ...storageOptions, ...unsupportedKinds, clusteredIndex],
+    operations: operationsOfCreate,
     inTransaction: true,
     run: create,
   },
   drop: {
     takes: [],
-    operations: onCollection(documentOperations.drop),
+    operations: collectionOperation(documentOperations.drop),
     run: drop,
   },
   renameCollection: {
@@ -257,12 +257,12 @@ export const collectionCommands: CommandRows = {
   },
   collMod: {
     takes: ["index", "dryRun", "cappedSize", "cappedMax", images, ...validation],
-    operations: onCollection(documentOperations.create),
+    operations: collectionOperation(documentOperations.create),
     run: collMod,
   },
   listCollections: {
     takes: ["filter", "nameOnly", "authorizedCollections", "cursor"],
-    operations: onDatabase(documentOperations.list),
+    operations: databaseOperation(documentOperations.list),
     run: listCollections,
   },
 };

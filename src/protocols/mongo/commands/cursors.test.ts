@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { bson, mongoFixture } from "../../../../test/support/mongo-fixture.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
-import { FoundDocuments } from "../cursors/batch-source.ts";
+import { QueryBatchSource } from "../cursors/batch-source.ts";
 
 test("getMore closes a cursor that fails synchronously, with an error that drivers do not retry", async (t) => {
   const fixture = await mongoFixture();
@@ -13,7 +13,7 @@ test("getMore closes a cursor that fails synchronously, with an error that drive
   const found = await socket.ask({ find: "c", batchSize: 1 });
   assert.ok(found !== undefined);
   const id = (found["cursor"] as BsonDocument).get("id") as bigint;
-  const next = t.mock.method(FoundDocuments.prototype, "next", () => {
+  const next = t.mock.method(QueryBatchSource.prototype, "next", () => {
     throw new CronosError("OVERLOADED", "Reading was ended");
   });
   const failed = await socket.ask({ getMore: id, collection: "c" });

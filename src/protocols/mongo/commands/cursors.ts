@@ -4,17 +4,17 @@ import { documentOf, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import type { Call, CommandRows } from "../command.ts";
-import type { Batch, Wait } from "../cursors/batch-source.ts";
+import type { CommandCall, CommandDefinitions } from "../command.ts";
+import type { CursorBatch, CursorWait } from "../cursors/batch-source.ts";
 import { ChangeStream } from "../cursors/change-stream.ts";
 import type { OpenCursor } from "../cursors/cursors.ts";
-import { checkCollection } from "../cursors/read-collection.ts";
-import { cursorAnswer } from "../request/answer.ts";
-import type { Answer } from "../request/answer.ts";
-import { ofChangeStream, ofSnapshot } from "../request/failure.ts";
-import { maxTimeIn } from "../request/query-options.ts";
+import { checkCollectionExists } from "../cursors/read-collection.ts";
+import { cursorReply } from "../request/answer.ts";
+import type { CommandReply } from "../request/answer.ts";
+import { toChangeStreamError, toSnapshotError } from "../request/failure.ts";
+import { readMaxTimeMs } from "../request/query-options.ts";
 
-function getMore(call: Call): MaybePromise<Answer> {
+function getMore(call: CommandCall): MaybePromise<CommandReply> {
   const { args, client } = call;
   const { cursors } = client.server;
   const id = args.value("getMore");
@@ -26,22 +26,22 @@ function getMore(call: Call): MaybePromise<Answer> {
   const collection = args.text("collection") ?? args.missing("collection");
   const cursor = cursors.use(id, client.account);
   const { ns, source, waitMs } = cursor;
-  let wait: Wait | undefined;
+  let wait: CursorWait | undefined;
   try {
     const asked = `${args.database}.${collection}`;
     if (asked !== ns) {
       const text = `Requested getMore on namespace '${asked}', but cursor belongs to a different`;
       throw mqlError("Unauthorized", `${text} namespace ${ns}`);
     }
-    wait = waitMs === undefined ? undefined : client.wait(maxTimeIn(args) ?? waitMs);
+    wait = waitMs === undefined ? undefined : client.wait(readMaxTimeMs(args) ?? waitMs);
   } catch (error) {
     cursors.release(cursor);
     throw error;
   }
-  let batch: MaybePromise<Batch>;
+  let batch: MaybePromise<CursorBatch>;
   try {
     if (cursor.collection !== undefined) {
-      checkCollection(client.server.documents, call.context, cursor.collection);
+      checkCollectionExists(client.server.documents, call.context, cursor.collection);
     }
     const count = batchSize === 0 ? Number.POSITIVE_INFINITY : batchSize;
     batch = call.context.interruptions.claiming(() => source.next(count, wait));
@@ -55,27 +55,31 @@ function getMore(call: Call): MaybePromise<Answer> {
   );
 }
 
-function finish({ client }: Call, cursor: OpenCursor, batch: Batch): Answer {
+function finish({ client }: CommandCall, cursor: OpenCursor, batch: CursorBatch): CommandReply {
   const { cursors } = client.server;
   client.cancelWait = undefined;
   cursors.release(cursor);
   if (batch.isLast) cursors.end(cursor.id);
   const { documents, resumeToken } = batch;
   const id = batch.isLast ? 0n : cursor.id;
-  return cursorAnswer({ ns: cursor.ns, id, documents, isFirst: false, resumeToken });
+  return cursorReply({ ns: cursor.ns, id, documents, isFirst: false, resumeToken });
 }
 
 /** Closes a failed cursor, and throws its error in the form that drivers expect. */
-function fail({ client }: Call, { id, source, isSnapshot }: OpenCursor, error: unknown): never {
+function fail(
+  { client }: CommandCall,
+  { id, source, isSnapshot }: OpenCursor,
+  error: unknown,
+): never {
   client.cancelWait = undefined;
   client.server.cursors.end(id);
-  if (source instanceof ChangeStream) throw ofChangeStream(error);
+  if (source instanceof ChangeStream) throw toChangeStreamError(error);
   // OVERLOADED becomes CursorKilled, because drivers would retry it only to find the cursor closed.
-  if (!isCronosError(error, "OVERLOADED")) throw isSnapshot ? ofSnapshot(error) : error;
+  if (!isCronosError(error, "OVERLOADED")) throw isSnapshot ? toSnapshotError(error) : error;
   throw mqlError("CursorKilled", error.message, { kind: "OVERLOADED" });
 }
 
-function killCursors({ args, client }: Call): Answer {
+function killCursors({ args, client }: CommandCall): CommandReply {
   const ids = args.array("cursors") ?? args.missing("cursors");
   const killed: BsonValue[] = [];
   const missing: BsonValue[] = [];
@@ -94,7 +98,7 @@ function killCursors({ args, client }: Call): Answer {
   });
 }
 
-export const cursorCommands: CommandRows = {
+export const cursorCommands: CommandDefinitions = {
   getMore: {
     takes: ["collection", "batchSize", "term", "lastKnownCommittedOpTime", "readConcern"],
     // No permission check is needed, because only the user who opened a cursor can read it.

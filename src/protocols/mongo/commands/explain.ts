@@ -10,13 +10,13 @@ import type {
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { invalidChoice, mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
-import type { Call, CommandRows } from "../command.ts";
+import type { CommandCall, CommandDefinitions } from "../command.ts";
 import { aggregateRequest } from "../request/aggregate-request.ts";
-import { wholeNumber } from "../request/answer.ts";
-import type { Answer } from "../request/answer.ts";
+import { bsonInteger } from "../request/answer.ts";
+import type { CommandReply } from "../request/answer.ts";
 import { CommandArguments } from "../request/arguments.ts";
-import { countedPart, countRequest, findRequest } from "../request/find-request.ts";
-import { collectionIn } from "../request/names.ts";
+import { countSkipAndLimit, countRequest, findRequest } from "../request/find-request.ts";
+import { requireCollectionName } from "../request/names.ts";
 import { serverVersion } from "./server-version.ts";
 
 const verbosities = ["queryPlanner", "executionStats", "allPlansExecution"] as const;
@@ -29,7 +29,7 @@ function queryOf(args: CommandArguments): ExplainRequest {
     case "aggregate":
       return aggregateRequest(args);
     case "count":
-      return { ...countRequest(args), ...countedPart(args), isCount: true };
+      return { ...countRequest(args), ...countSkipAndLimit(args), isCount: true };
     case "distinct":
       return { ...countRequest(args), distinctPath: args.text("key") ?? args.missing("key") };
     case "findAndModify":
@@ -52,10 +52,10 @@ function statementOf(args: CommandArguments, name: "updates" | "deletes"): FindR
     throw mqlError("InvalidLength", `explained write batches must be of size 1, in ${name}`);
   }
   const filter = first.get("q");
-  return { bucket: collectionIn(args), filter: isDocument(filter) ? filter : undefined };
+  return { bucket: requireCollectionName(args), filter: isDocument(filter) ? filter : undefined };
 }
 
-function explain(call: Call): MaybePromise<Answer> {
+function explain(call: CommandCall): MaybePromise<CommandReply> {
   const { args } = call;
   const command = args.document(args.name) ?? args.missing(args.name);
   const verbosity = args.text("verbosity") ?? "allPlansExecution";
@@ -63,7 +63,7 @@ function explain(call: Call): MaybePromise<Answer> {
     throw invalidChoice("explain.verbosity", verbosity);
   }
   const query = queryOf(CommandArguments.within(command, args.database));
-  return explained(call, query, { command, verbosity });
+  return explainQuery(call, query, { command, verbosity });
 }
 
 interface ExplainOptions {
@@ -72,11 +72,11 @@ interface ExplainOptions {
   readonly verbosity?: string;
 }
 
-export function explained(
-  { args, client, context }: Call,
+export function explainQuery(
+  { args, client, context }: CommandCall,
   request: ExplainRequest,
   { command, verbosity = "queryPlanner" }: ExplainOptions = {},
-): MaybePromise<Answer> {
+): MaybePromise<CommandReply> {
   const isRun = verbosity !== "queryPlanner";
   const namespace = `${args.database}.${request.bucket}`;
   const filter = "filter" in request ? request.filter : undefined;
@@ -110,12 +110,12 @@ function executionStats(
   const { documentsReturned = 0, durationMs = 0, keysExamined = 0, documentsExamined = 0 } = found;
   return documentOf({
     executionSuccess: true,
-    nReturned: isCount ? 0 : wholeNumber(documentsReturned),
+    nReturned: isCount ? 0 : bsonInteger(documentsReturned),
     executionTimeMillis: Math.round(durationMs),
-    totalKeysExamined: wholeNumber(keysExamined),
-    totalDocsExamined: wholeNumber(documentsExamined),
+    totalKeysExamined: bsonInteger(keysExamined),
+    totalDocsExamined: bsonInteger(documentsExamined),
     executionStages: isCount
-      ? new Map([...found.winningPlan, ["nCounted", wholeNumber(documentsReturned)]])
+      ? new Map([...found.winningPlan, ["nCounted", bsonInteger(documentsReturned)]])
       : found.winningPlan,
     // The list is empty because the planner compares plans by sampling their indexes, not by
     // running them.
@@ -123,7 +123,7 @@ function executionStats(
   });
 }
 
-export const explainCommands: CommandRows = {
+export const explainCommands: CommandDefinitions = {
   explain: {
     takes: ["verbosity"],
     operations: (call) => {

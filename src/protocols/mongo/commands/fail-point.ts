@@ -4,13 +4,13 @@
  */
 import { documentOf } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { onServer } from "../access.ts";
-import type { CommandRows } from "../command.ts";
+import { serverOperation } from "../access.ts";
+import type { CommandDefinitions } from "../command.ts";
 
-export const failPointCommands: CommandRows = {
+export const failPointCommands: CommandDefinitions = {
   configureFailPoint: {
     takes: ["mode", "data"],
-    operations: onServer("debug"),
+    operations: serverOperation("debug"),
     run({ args, client }) {
       const { failPoints } = client.server;
       if (failPoints === undefined) {

@@ -9,18 +9,23 @@ import { cappedLimits } from "../../../models/documents/capped.ts";
 import type { BucketCheck } from "../../../models/documents/check-bucket.ts";
 import { notSupportedOnViewError } from "../../../engine/documents/view-definition.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { onCollection, onDatabase, placeOf, withAction } from "../access.ts";
-import type { Call, CommandRows } from "../command.ts";
-import { wholeNumber } from "../request/answer.ts";
-import { collectionIn, splitNamespace } from "../request/names.ts";
-import { maxTimeIn } from "../request/query-options.ts";
+import {
+  collectionOperation,
+  databaseOperation,
+  commandScope,
+  withAccessDetails,
+} from "../access.ts";
+import type { CommandCall, CommandDefinitions } from "../command.ts";
+import { bsonInteger } from "../request/answer.ts";
+import { requireCollectionName, splitNamespace } from "../request/names.ts";
+import { readMaxTimeMs } from "../request/query-options.ts";
 import { isViewInfo } from "../view-options.ts";
 
 const nothing: BucketStats = { documents: 0, bytes: 0, indexes: [] };
 /** The _id index takes no space, because documents are stored in _id order. */
 const idIndex = { name: "_id_", bytes: 0 };
 
-function statsOf({ client, context }: Call, bucket: string): MaybePromise<BucketStats> {
+function statsOf({ client, context }: CommandCall, bucket: string): MaybePromise<BucketStats> {
   const { documents } = client.server;
   if (documents.findBucket(context, bucket) === undefined) return nothing;
   return andThen(documents.stats(context, bucket), (stats) => {
@@ -30,18 +35,18 @@ function statsOf({ client, context }: Call, bucket: string): MaybePromise<Bucket
 
 /** Divides a size by the scale factor, rounding down. */
 function scaled(bytes: number, scale: number): number | bigint {
-  return wholeNumber(Math.floor(bytes / scale));
+  return bsonInteger(Math.floor(bytes / scale));
 }
 
-function scaleIn({ args }: Call): number {
+function scaleIn({ args }: CommandCall): number {
   const scale = args.count("scale") ?? 1;
   if (scale >= 1) return scale;
   throw mqlError(51024, `BSON field 'scale' value must be >= 1, actual value '${scale}'`);
 }
 
 /** Returns a collection's statistics in the format of collStats and $collStats. */
-export async function collectionFigures(
-  call: Call,
+export async function collectionStatistics(
+  call: CommandCall,
   bucket: string,
   scale: number,
 ): Promise<BsonDocument> {
@@ -54,8 +59,8 @@ export async function collectionFigures(
   const sizes = indexes.map((index) => [index.name, scaled(index.bytes, scale)] as const);
   return documentOf({
     size: scaled(bytes, scale),
-    count: wholeNumber(documents),
-    avgObjSize: documents === 0 ? undefined : wholeNumber(Math.floor(bytes / documents)),
+    count: bsonInteger(documents),
+    avgObjSize: documents === 0 ? undefined : bsonInteger(Math.floor(bytes / documents)),
     numOrphanDocs: 0,
     storageSize: scaled(bytes, scale),
     totalIndexSize: scaled(indexBytes, scale),
@@ -70,7 +75,7 @@ export async function collectionFigures(
   });
 }
 
-export interface DatabaseFigures {
+export interface DatabaseStatistics {
   readonly views: number;
   readonly collections: number;
   readonly documents: number;
@@ -80,7 +85,7 @@ export interface DatabaseFigures {
 }
 
 /** Returns the totals for the database of the call's context. */
-export async function databaseFigures(call: Call): Promise<DatabaseFigures> {
+export async function databaseStatistics(call: CommandCall): Promise<DatabaseStatistics> {
   const { client, context } = call;
   const all = client.server.documents.listBuckets(context).filter((each) => !each.isRemoved);
   const buckets = all.filter((each) => !isViewInfo(each));
@@ -96,14 +101,15 @@ export async function databaseFigures(call: Call): Promise<DatabaseFigures> {
   };
 }
 
-async function dbStats(call: Call): Promise<BsonDocument> {
+async function dbStats(call: CommandCall): Promise<BsonDocument> {
   const scale = scaleIn(call);
-  const { collections, views, documents, bytes, indexes, indexBytes } = await databaseFigures(call);
+  const { collections, views, documents, bytes, indexes, indexBytes } =
+    await databaseStatistics(call);
   return documentOf({
     db: call.args.database,
-    collections: wholeNumber(collections),
-    views: wholeNumber(views),
-    objects: wholeNumber(documents),
+    collections: bsonInteger(collections),
+    views: bsonInteger(views),
+    objects: bsonInteger(documents),
     avgObjSize: new Double(documents === 0 ? 0 : bytes / documents),
     dataSize: scaled(bytes, scale),
     storageSize: scaled(bytes, scale),
@@ -114,24 +120,24 @@ async function dbStats(call: Call): Promise<BsonDocument> {
   });
 }
 
-async function dataSize(call: Call): Promise<BsonDocument> {
+async function dataSize(call: CommandCall): Promise<BsonDocument> {
   const { args, context, client } = call;
   const [database, collection] = splitNamespace(args.text(args.name) ?? "");
   const inDatabase = { ...call, context: context.inNamespace(database) };
   const { documents, bytes } = await statsOf(inDatabase, collection);
   const millis = Math.max(0, client.server.clock.now() - client.server.time.now);
   return documentOf({
-    size: wholeNumber(bytes),
-    numObjects: wholeNumber(documents),
+    size: bsonInteger(bytes),
+    numObjects: bsonInteger(documents),
     millis,
     estimate: false,
   });
 }
 
 /** Reads a whole collection and checks that its indexes and counts match its documents. */
-function validate(call: Call): MaybePromise<BsonDocument> {
+function validate(call: CommandCall): MaybePromise<BsonDocument> {
   const { args, client, context } = call;
-  const bucket = collectionIn(args);
+  const bucket = requireCollectionName(args);
   const ns = `${args.database}.${bucket}`;
   const info = client.server.documents.findBucket(context, bucket);
   if (info === undefined) {
@@ -142,7 +148,7 @@ function validate(call: Call): MaybePromise<BsonDocument> {
     .listIndexes(context, bucket)
     .filter(({ state }) => state !== "ready")
     .map(({ name, error = "it is being built" }) => `Index '${name}' was not checked: ${error}`);
-  return andThen(client.server.documents.check(context, bucket, maxTimeIn(args)), (check) => {
+  return andThen(client.server.documents.check(context, bucket, readMaxTimeMs(args)), (check) => {
     const fields = checkFields(check, skipped);
     return new Map([["ns", ns], ["uuid", new Binary(4, info.uuid)], ...fields]);
   });
@@ -161,11 +167,11 @@ function checkFields(check: BucketCheck, skipped: readonly string[]): BsonDocume
   if (counted !== known) errors.push(`There are ${counted}, and not ${known}`);
   const refused = `${invalid} documents do not match the validator of the collection`;
   return documentOf({
-    nInvalidDocuments: wholeNumber(misplaced),
-    nNonCompliantDocuments: wholeNumber(invalid),
-    nrecords: wholeNumber(found.documents),
+    nInvalidDocuments: bsonInteger(misplaced),
+    nNonCompliantDocuments: bsonInteger(invalid),
+    nrecords: bsonInteger(found.documents),
     nIndexes: all.length,
-    keysPerIndex: new Map(all.map(({ name, keys }) => [name, wholeNumber(keys)])),
+    keysPerIndex: new Map(all.map(({ name, keys }) => [name, bsonInteger(keys)])),
     indexDetails: new Map(
       all.map(({ name, missing, extra }) => [name, new Map([["valid", missing + extra === 0]])]),
     ),
@@ -179,21 +185,21 @@ function checkFields(check: BucketCheck, skipped: readonly string[]): BsonDocume
   });
 }
 
-export const figureCommands: CommandRows = {
+export const statisticsCommands: CommandDefinitions = {
   collStats: {
     aliases: ["collstats"],
     takes: ["scale"],
-    operations: onCollection(documentOperations.describe),
+    operations: collectionOperation(documentOperations.describe),
     async run(call) {
-      const bucket = collectionIn(call.args);
+      const bucket = requireCollectionName(call.args);
       const ns = `${call.args.database}.${bucket}`;
-      return new Map([["ns", ns], ...(await collectionFigures(call, bucket, scaleIn(call)))]);
+      return new Map([["ns", ns], ...(await collectionStatistics(call, bucket, scaleIn(call)))]);
     },
   },
   dbStats: {
     aliases: ["dbstats"],
     takes: ["scale", "freeStorage"],
-    operations: onDatabase(documentOperations.describe),
+    operations: databaseOperation(documentOperations.describe),
     run: dbStats,
   },
   dataSize: {
@@ -208,8 +214,8 @@ export const figureCommands: CommandRows = {
   validate: {
     takes: ["full", "background", "metadata", "repair", "checkBSONConformance"],
     operations: (call) => {
-      const described = { ...placeOf(call), operation: documentOperations.describe };
-      return [withAction(described, { includes: [validateCollectionAction] })];
+      const described = { ...commandScope(call), operation: documentOperations.describe };
+      return [withAccessDetails(described, { includes: [validateCollectionAction] })];
     },
     run: validate,
   },

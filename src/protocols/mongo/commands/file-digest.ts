@@ -5,18 +5,18 @@ import { Binary, documentOf } from "../../../bson/types.ts";
 import type { DocumentCursor } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import type { Call, CommandRows } from "../command.ts";
-import type { Answer } from "../request/answer.ts";
+import type { CommandCall, CommandDefinitions } from "../command.ts";
+import type { CommandReply } from "../request/answer.ts";
 
 /** The maximum number of GridFS chunks read at a time. */
 const CHUNKS_MAX = 16;
 const BYTES_MAX = 16 * 1024 * 1024;
 
-function chunksOf({ args }: Call): string {
+function chunksOf({ args }: CommandCall): string {
   return `${args.text("root") ?? "fs"}.chunks`;
 }
 
-async function fileDigest(call: Call): Promise<Answer> {
+async function fileDigest(call: CommandCall): Promise<CommandReply> {
   const { args, context, client } = call;
   const id = args.value(args.name) ?? null;
   const bucket = chunksOf(call);
@@ -31,7 +31,7 @@ async function fileDigest(call: Call): Promise<Answer> {
   }
 }
 
-async function digestOf(cursor: DocumentCursor): Promise<Answer> {
+async function digestOf(cursor: DocumentCursor): Promise<CommandReply> {
   const hash = createHash("md5");
   let count = 0;
   while (!cursor.isExhausted) {
@@ -47,7 +47,7 @@ async function digestOf(cursor: DocumentCursor): Promise<Answer> {
   return documentOf({ numChunks: count, md5: hash.digest("hex") });
 }
 
-export const fileCommands: CommandRows = {
+export const fileCommands: CommandDefinitions = {
   filemd5: {
     takes: ["root"],
     operations: (call) => {

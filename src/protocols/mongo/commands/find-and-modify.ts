@@ -9,16 +9,16 @@ import type {
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
-import { onCollection } from "../access.ts";
-import type { CommandRows } from "../command.ts";
+import { collectionOperation } from "../access.ts";
+import type { CommandDefinitions } from "../command.ts";
 import { writeDocument } from "../request/answer.ts";
-import type { Answer } from "../request/answer.ts";
+import type { CommandReply } from "../request/answer.ts";
 import type { CommandArguments } from "../request/arguments.ts";
-import { isUnexpected } from "../request/failure.ts";
-import { collectionIn } from "../request/names.ts";
-import { statementOnce } from "../request/once.ts";
+import { isInternalError } from "../request/failure.ts";
+import { requireCollectionName } from "../request/names.ts";
+import { retryableStatementId } from "../request/once.ts";
 import { queryOptions } from "../request/query-options.ts";
-import { updateIn } from "./writes.ts";
+import { readUpdateSpec } from "./writes.ts";
 
 function requestOf(args: CommandArguments): FindAndModifyRequest {
   const isRemoval = args.flag("remove") === true;
@@ -35,11 +35,11 @@ function requestOf(args: CommandArguments): FindAndModifyRequest {
     fail(`${text}; 'remove' always returns the deleted document`);
   }
   return {
-    bucket: collectionIn(args),
+    bucket: requireCollectionName(args),
     filter: args.document("query") ?? new Map<string, BsonValue>(),
     sort: args.document("sort"),
     projection: args.document("fields"),
-    update: isRemoval ? undefined : updateIn(args, "update"),
+    update: isRemoval ? undefined : readUpdateSpec(args, "update"),
     isUpsert,
     returnsNew,
     arrayFilters: args.array("arrayFilters"),
@@ -52,7 +52,7 @@ function fail(text: string): never {
   throw mqlError("FailedToParse", text);
 }
 
-function answerOf(request: FindAndModifyRequest, result: FindAndModifyResult): Answer {
+function answerOf(request: FindAndModifyRequest, result: FindAndModifyResult): CommandReply {
   const { matched, upsertedId, document, isRepeated } = result;
   const isUpdate = request.update !== undefined;
   const changed = documentOf({
@@ -72,8 +72,8 @@ function answerOf(request: FindAndModifyRequest, result: FindAndModifyResult): A
  * Adds MongoDB's message prefix to errors that concern the matched document rather than the
  * request.
  */
-function named(error: unknown): unknown {
-  if (isUnexpected(error)) return error;
+function withExecutorPrefix(error: unknown): unknown {
+  if (isInternalError(error)) return error;
   const { code, message, details } = toCronosError(error);
   const isAboutDocument = /^(?:E11000|Performing an update|Document failed)/.test(message);
   if (!isAboutDocument) return error;
@@ -81,7 +81,7 @@ function named(error: unknown): unknown {
   return new CronosError(code, text, { cause: error, details });
 }
 
-export const findAndModifyCommands: CommandRows = {
+export const findAndModifyCommands: CommandDefinitions = {
   findAndModify: {
     aliases: ["findandmodify"],
     takes: [
@@ -100,21 +100,21 @@ export const findAndModifyCommands: CommandRows = {
       "let",
       "stmtId",
     ],
-    operations: onCollection(documentOperations.findOneAndUpdate),
+    operations: collectionOperation(documentOperations.findOneAndUpdate),
     inTransaction: true,
     isRetryable: true,
     run(call) {
       const { args, context, client } = call;
-      const request = { ...requestOf(args), once: statementOnce(call, 0) };
+      const request = { ...requestOf(args), once: retryableStatementId(call, 0) };
       try {
         const result = client.server.documents.findAndModify(context, request);
         const answer = andThen(result, (found) => answerOf(request, found));
         if (!(answer instanceof Promise)) return answer;
         return answer.catch((error: unknown) => {
-          throw named(error);
+          throw withExecutorPrefix(error);
         });
       } catch (error) {
-        throw named(error);
+        throw withExecutorPrefix(error);
       }
     },
   },

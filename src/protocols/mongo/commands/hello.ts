@@ -9,9 +9,9 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { leaderOf } from "../../../cluster/cluster-view.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoClient } from "../client.ts";
-import type { CommandRows } from "../command.ts";
+import type { CommandDefinitions } from "../command.ts";
 import type { CommandArguments } from "../request/arguments.ts";
-import { Fields } from "../request/fields.ts";
+import { FieldReader } from "../request/fields.ts";
 import { knownCompressors } from "../wire/compression.ts";
 import { MESSAGE_BYTES_MAX } from "../wire/message-reader.ts";
 import { startLogin } from "./login.ts";
@@ -20,7 +20,7 @@ import { startLogin } from "./login.ts";
 export const WIRE_VERSION = 25;
 export const DOCUMENT_BYTES_MAX = 16 * 1024 * 1024;
 export const STATEMENTS_MAX = 100_000;
-export const SESSION_MINUTES = 30;
+export const SESSION_TIMEOUT_MINUTES = 30;
 
 /** The prefix that MongoDB uses for election ids. */
 const electionStart = "7fffffff";
@@ -41,7 +41,7 @@ async function hello(
   const isHere = login !== undefined && server.leader === undefined;
   const speculation = isHere ? await speculate(client, login) : undefined;
   const known = server.leader === undefined ? knownCompressors(compression) : [];
-  const { isLeading, ...member } = membership(client);
+  const { isLeading, ...member } = replicaSetMembership(client);
   const version = server.topology?.version;
   if (waiting !== undefined) client.awaitedVersion = version;
   return documentOf({
@@ -54,7 +54,7 @@ async function hello(
     maxMessageSizeBytes: MESSAGE_BYTES_MAX,
     maxWriteBatchSize: STATEMENTS_MAX,
     localTime: new BsonDate(server.clock.now()),
-    logicalSessionTimeoutMinutes: SESSION_MINUTES,
+    logicalSessionTimeoutMinutes: SESSION_TIMEOUT_MINUTES,
     connectionId: client.id,
     minWireVersion: 0,
     maxWireVersion: WIRE_VERSION,
@@ -75,7 +75,7 @@ function untilChange(client: MongoClient, args: CommandArguments): Promise<void>
   const given = args.document("topologyVersion");
   if (topology === undefined || given === undefined) return undefined;
   const waitMs = args.count("maxAwaitTimeMS") ?? args.missing("maxAwaitTimeMS");
-  const fields = Fields.of("topologyVersion", given);
+  const fields = FieldReader.of("topologyVersion", given);
   const processId = fields.value("processId");
   if (!(processId instanceof ObjectId)) {
     throw mqlError("TypeMismatch", "BSON field 'topologyVersion.processId' must be an ObjectId");
@@ -100,14 +100,14 @@ async function speculate(
   login: BsonDocument,
 ): Promise<BsonDocument | undefined> {
   try {
-    return await startLogin(client, Fields.of("speculativeAuthenticate", login));
+    return await startLogin(client, FieldReader.of("speculativeAuthenticate", login));
   } catch {
     return undefined;
   }
 }
 
 /** Describes the replica set and this server's role in it. */
-export function membership({ server, connection }: MongoClient) {
+export function replicaSetMembership({ server, connection }: MongoClient) {
   const me = server.publicAddress ?? connection.reachedAt;
   const view = server.cluster?.();
   const leader = view && view.leader !== view.node ? leaderOf(view) : undefined;
@@ -147,7 +147,7 @@ function noteClient(client: MongoClient, facts: BsonDocument | undefined): void 
   };
 }
 
-export const helloCommands: CommandRows = {
+export const helloCommands: CommandDefinitions = {
   hello: {
     operations: "login",
     run: ({ client, args }) => hello(client, args, false),

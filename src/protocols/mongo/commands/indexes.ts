@@ -13,16 +13,16 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoCodeName } from "../../../mql/mql-error.ts";
 import { showValue } from "../../../mql/show-value.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
-import { onCollection } from "../access.ts";
-import type { Call, CommandRows } from "../command.ts";
-import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
-import { ListedDocuments } from "../cursors/batch-source.ts";
-import type { Answer } from "../request/answer.ts";
-import { Fields } from "../request/fields.ts";
+import { collectionOperation } from "../access.ts";
+import type { CommandCall, CommandDefinitions } from "../command.ts";
+import { replyWithCursor } from "../cursors/answer-with-cursor.ts";
+import { ArrayBatchSource } from "../cursors/batch-source.ts";
+import type { CommandReply } from "../request/answer.ts";
+import { FieldReader } from "../request/fields.ts";
 import { describeIdIndex, describeIndex } from "../describe-definitions.ts";
-import { collectionIn } from "../request/names.ts";
-import { maxTimeIn } from "../request/query-options.ts";
-import { isExpiry, isTimeseries } from "../expiring.ts";
+import { requireCollectionName } from "../request/names.ts";
+import { readMaxTimeMs } from "../request/query-options.ts";
+import { isHiddenTtlIndex, isTimeseries } from "../expiring.ts";
 import { searchIndexCommands } from "./search-indexes.ts";
 
 /** Index options that are stored and returned, but have no effect. */
@@ -31,7 +31,7 @@ const keptFields: readonly string[] = ["storageEngine", "comment"];
  * The options of special index types (such as text, geospatial and vector), which are passed on to
  * the engine.
  */
-const otherKinds: readonly string[] = (
+const specialIndexFields: readonly string[] = (
   "weights default_language language_override textIndexVersion wildcardProjection " +
   "2dsphereIndexVersion bits min max bucketSize dimensions distance"
 ).split(" ");
@@ -42,7 +42,7 @@ const indexFields: readonly string[] = [
     "hidden dropDups clustered prepareUnique"
   ).split(" "),
   ...keptFields,
-  ...otherKinds,
+  ...specialIndexFields,
 ];
 
 function indexRequest(spec: BsonDocument, ignoresUnknown: boolean): IndexRequest {
@@ -50,14 +50,14 @@ function indexRequest(spec: BsonDocument, ignoresUnknown: boolean): IndexRequest
   const wrong = (code: MongoCodeName, text: string): Error => {
     return mqlError(code, `Error in specification ${shown} :: caused by :: ${text}`);
   };
-  const fields = Fields.of("createIndexes.indexes", spec);
+  const fields = FieldReader.of("createIndexes.indexes", spec);
   const others = new Map<string, BsonValue>();
   for (const [name, value] of spec) {
     if (!indexFields.includes(name) && !ignoresUnknown) {
       const text = `The field '${name}' is not valid for an index specification.`;
       throw wrong("InvalidIndexSpecificationOption", `${text} Specification: ${shown}`);
     }
-    if (keptFields.includes(name) || otherKinds.includes(name)) others.set(name, value);
+    if (keptFields.includes(name) || specialIndexFields.includes(name)) others.set(name, value);
   }
   const missing = ["key", "name"].find((name) => fields.value(name) === undefined);
   if (missing !== undefined) {
@@ -78,8 +78,8 @@ function indexRequest(spec: BsonDocument, ignoresUnknown: boolean): IndexRequest
   };
 }
 
-function createIndexes({ args, client, context }: Call): MaybePromise<Answer> {
-  const bucket = collectionIn(args);
+function createIndexes({ args, client, context }: CommandCall): MaybePromise<CommandReply> {
+  const bucket = requireCollectionName(args);
   const ignoresUnknown = args.flag("ignoreUnknownIndexOptions") === true;
   const specs = args.array("indexes") ?? args.missing("indexes");
   if (specs.length === 0) throw mqlError("BadValue", "Must specify at least one index to create");
@@ -87,7 +87,7 @@ function createIndexes({ args, client, context }: Call): MaybePromise<Answer> {
     if (isDocument(spec)) return indexRequest(spec, ignoresUnknown);
     throw mqlError("TypeMismatch", "The elements of the 'indexes' array must be objects");
   });
-  const request = { bucket, indexes: requests, maxTimeMs: maxTimeIn(args) };
+  const request = { bucket, indexes: requests, maxTimeMs: readMaxTimeMs(args) };
   const made = client.server.documents.createIndexesWithin(context, request);
   return andThen(made, ({ before, after, isNewBucket }) =>
     documentOf({
@@ -100,28 +100,28 @@ function createIndexes({ args, client, context }: Call): MaybePromise<Answer> {
   );
 }
 
-function listIndexes(call: Call): MaybePromise<Answer> {
+function listIndexes(call: CommandCall): MaybePromise<CommandReply> {
   const { args, client, context } = call;
-  const bucket = collectionIn(args);
+  const bucket = requireCollectionName(args);
   const ns = `${args.database}.${bucket}`;
   const { documents } = client.server;
   const info = documents.findBucket(context, bucket);
   if (info === undefined) {
     throw mqlError("NamespaceNotFound", `ns does not exist: ${ns}`, { kind: "NOT_FOUND" });
   }
-  const indexes = allIndexes(call, info);
+  const indexes = visibleIndexSpecs(call, info);
   const cursor = args.document("cursor") ?? new Map<string, BsonValue>();
-  const batchSize = Fields.of("listIndexes.cursor", cursor).count("batchSize");
-  return answerWithCursor(call, {
+  const batchSize = FieldReader.of("listIndexes.cursor", cursor).count("batchSize");
+  return replyWithCursor(call, {
     ns,
-    source: new ListedDocuments(indexes.map(encodeDocument)),
+    source: new ArrayBatchSource(indexes.map(encodeDocument)),
     batchSize,
   });
 }
 
 /** Returns the specifications of a collection's client-visible indexes, including the _id index. */
-export function allIndexes(
-  { client, context }: Call,
+export function visibleIndexSpecs(
+  { client, context }: CommandCall,
   { name, options }: BucketInfo,
 ): readonly BsonDocument[] {
   const all = client.server.documents.listIndexes(context, name);
@@ -129,13 +129,13 @@ export function allIndexes(
   // is listed.
   const others = all
     .filter(({ state }) => state !== "failed")
-    .filter((index) => !isExpiry(options, index) && searchIndexOf(index) === undefined)
+    .filter((index) => !isHiddenTtlIndex(options, index) && searchIndexOf(index) === undefined)
     .map(describeIndex);
   return isTimeseries(options) ? others : [describeIdIndex(options), ...others];
 }
 
-function dropIndexes({ args, client, context }: Call): BsonDocument {
-  const bucket = collectionIn(args);
+function dropIndexes({ args, client, context }: CommandCall): BsonDocument {
+  const bucket = requireCollectionName(args);
   const { documents } = client.server;
   if (documents.findBucket(context, bucket) === undefined) {
     const text = `ns not found ${args.database}.${bucket}`;
@@ -155,23 +155,23 @@ function dropIndexes({ args, client, context }: Call): BsonDocument {
   return documentOf({ nIndexesWas, msg });
 }
 
-export const indexCommands: CommandRows = {
+export const indexCommands: CommandDefinitions = {
   ...searchIndexCommands,
   createIndexes: {
     takes: ["indexes", "commitQuorum", "ignoreUnknownIndexOptions"],
-    operations: onCollection(documentOperations.createIndex),
+    operations: collectionOperation(documentOperations.createIndex),
     inTransaction: true,
     run: createIndexes,
   },
   listIndexes: {
     takes: ["cursor"],
-    operations: onCollection(documentOperations.listIndexes),
+    operations: collectionOperation(documentOperations.listIndexes),
     run: listIndexes,
   },
   dropIndexes: {
     aliases: ["deleteIndexes"],
     takes: ["index"],
-    operations: onCollection(documentOperations.dropIndex),
+    operations: collectionOperation(documentOperations.dropIndex),
     run: dropIndexes,
   },
 };

@@ -6,20 +6,20 @@ import { Binary, documentOf } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoClient } from "../client.ts";
-import type { CommandRows } from "../command.ts";
+import type { CommandDefinitions } from "../command.ts";
 import { authenticationFailed, ScramConversation } from "../login/scram-conversation.ts";
-import { Fields } from "../request/fields.ts";
+import { FieldReader } from "../request/fields.ts";
 
 const mechanism = "SCRAM-SHA-256";
 
 /** Starts a SCRAM conversation, for saslStart or for speculative authentication in hello. */
-export async function startLogin(client: MongoClient, fields: Fields): Promise<BsonDocument> {
+export async function startLogin(client: MongoClient, fields: FieldReader): Promise<BsonDocument> {
   const wanted = fields.text("mechanism");
   if (wanted !== mechanism) {
     const text = `Received authentication for mechanism ${wanted} which is not enabled`;
     throw mqlError("MechanismUnavailable", text);
   }
-  const options = Fields.of("saslStart.options", fields.document("options") ?? new Map());
+  const options = FieldReader.of("saslStart.options", fields.document("options") ?? new Map());
   client.login = undefined;
   const login = await ScramConversation.start(payloadOf(fields), {
     users: client.server.engine.users,
@@ -31,7 +31,7 @@ export async function startLogin(client: MongoClient, fields: Fields): Promise<B
   return conversation(login.serverFirst, false);
 }
 
-async function continueLogin(client: MongoClient, fields: Fields): Promise<BsonDocument> {
+async function continueLogin(client: MongoClient, fields: FieldReader): Promise<BsonDocument> {
   const { login } = client;
   if (login === undefined || fields.count("conversationId") !== login.id) {
     throw mqlError("ProtocolError", "No SASL session state found");
@@ -61,14 +61,14 @@ function conversation(payload: string, done: boolean): BsonDocument {
 }
 
 /** Returns the SASL payload, which is binary data or, from old clients, a base64 string. */
-function payloadOf(fields: Fields): string {
+function payloadOf(fields: FieldReader): string {
   const payload: BsonValue | undefined = fields.value("payload");
   if (payload instanceof Binary) return payload.bytes.toString("utf8");
   if (typeof payload === "string") return Buffer.from(payload, "base64").toString("utf8");
   throw authenticationFailed();
 }
 
-export const loginCommands: CommandRows = {
+export const loginCommands: CommandDefinitions = {
   saslStart: {
     takes: ["mechanism", "payload", "options", "autoAuthorize"],
     operations: "login",

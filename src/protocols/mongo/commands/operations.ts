@@ -10,11 +10,11 @@ import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { isTrue } from "../../../mql/filter/parse-conditions.ts";
 import { within } from "../../../ports/sleep.ts";
 import type { Client } from "../../clients.ts";
-import { onServer } from "../access.ts";
+import { serverOperation } from "../access.ts";
 import { MongoClient } from "../client.ts";
-import type { Call, CommandRows } from "../command.ts";
+import type { CommandCall, CommandDefinitions } from "../command.ts";
 import type { MongoServer } from "../mongo-server.ts";
-import { wholeNumber } from "../request/answer.ts";
+import { bsonInteger } from "../request/answer.ts";
 
 /** The value of the `op` field for each command. Commands that are not listed have "command". */
 const kinds: ReadonlyMap<string, string> = new Map([
@@ -25,7 +25,7 @@ const kinds: ReadonlyMap<string, string> = new Map([
   ["delete", "remove"],
 ]);
 
-export interface OperationOptions {
+export interface CurrentOpOptions {
   /** Whether to include connections that have no running command or open transaction. */
   readonly withIdle: boolean;
   readonly withOtherUsers: boolean;
@@ -36,13 +36,13 @@ const ANSWER_MS_MAX = 1_000;
 
 /** Returns the current operations of all processes that serve the MongoDB port. */
 export async function operationsInProgress(
-  call: Call,
-  { withIdle, withOtherUsers }: OperationOptions,
+  call: CommandCall,
+  { withIdle, withOtherUsers }: CurrentOpOptions,
 ): Promise<readonly BsonDocument[]> {
   const { server, userName } = call.client;
   const { relayLink, clock } = server;
   const user = withOtherUsers ? undefined : userName;
-  const own = ownOperations(server, { withIdle, user }, call);
+  const own = localOperations(server, { withIdle, user }, call);
   const asked = relayLink?.others.map(async (other) => {
     const answer = relayLink.service.call(other, "operations", withIdle, user).catch(() => []);
     return (await within(clock, ANSWER_MS_MAX, answer)) ?? [];
@@ -50,10 +50,10 @@ export async function operationsInProgress(
   return [...own, ...(await Promise.all(asked ?? [])).flat().map((each) => readDocument(each))];
 }
 
-export function ownOperations(
+export function localOperations(
   { clients, clock }: MongoServer,
   { withIdle, user }: { readonly withIdle: boolean; readonly user: string | undefined },
-  call?: Call,
+  call?: CommandCall,
 ): readonly BsonDocument[] {
   return clients.all.flatMap((each) => {
     if (user !== undefined && each.userName !== user) return [];
@@ -66,7 +66,7 @@ export function ownOperations(
 function describe(client: Client, at: { isHeld: boolean; now: number }): BsonDocument {
   const { id, protocol, remoteAddress, facts, transaction, userName } = client;
   const name = Buffer.from(userName, "latin1").toString("utf8");
-  const timeOpenMicros = wholeNumber((transaction?.ageMs ?? 0) * 1000);
+  const timeOpenMicros = bsonInteger((transaction?.ageMs ?? 0) * 1000);
   const last = client instanceof MongoClient ? client.running : undefined;
   // A waiting hello does not count as activity, because drivers always keep one pending.
   const running = last?.name === "hello" || last?.name === "isMaster" ? undefined : last;
@@ -82,7 +82,7 @@ function describe(client: Client, at: { isHeld: boolean; now: number }): BsonDoc
     active: running !== undefined || client.isBlocked(at.isHeld),
     opid: id,
     secs_running: Math.floor(ms / 1000),
-    microsecs_running: wholeNumber(Math.floor(ms * 1000)),
+    microsecs_running: bsonInteger(Math.floor(ms * 1000)),
     op: kinds.get(running?.name ?? "") ?? "command",
     ns: running === undefined ? database : `${database}.${running.collection ?? "$cmd"}`,
     // Omit filters and documents, because permission to list clients does not imply permission to
@@ -93,7 +93,7 @@ function describe(client: Client, at: { isHeld: boolean; now: number }): BsonDoc
 }
 
 /** Runs currentOp, whose arguments are a filter on the operations. */
-async function currentOp(call: Call): Promise<BsonDocument> {
+async function currentOp(call: CommandCall): Promise<BsonDocument> {
   const given = new Map(call.args.own);
   const withIdle = isTrue(given.get("$all"));
   const withOtherUsers = !isTrue(given.get("$ownOps"));
@@ -103,11 +103,11 @@ async function currentOp(call: Call): Promise<BsonDocument> {
   return documentOf({ inprog: all.filter((each) => matches(encodeDocument(each))) });
 }
 
-export const operationCommands: CommandRows = {
-  currentOp: { operations: onServer("client|list"), run: currentOp },
+export const currentOpCommands: CommandDefinitions = {
+  currentOp: { operations: serverOperation("client|list"), run: currentOp },
   killOp: {
     takes: ["op"],
-    operations: onServer("client|kill"),
+    operations: serverOperation("client|kill"),
     run({ args, client }) {
       const other = client.server.clients.get(args.number("op") ?? args.missing("op"));
       // Prefer interrupting to disconnecting, because a driver retries a read whose connection was

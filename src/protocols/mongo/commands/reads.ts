@@ -15,15 +15,15 @@ import { sortedInSteps } from "../../../mql/sorted-runs.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
 import { cappedLimits } from "../../../models/documents/capped.ts";
 import type { Clock } from "../../../ports/clock.ts";
-import { onCollection } from "../access.ts";
-import type { Call, CommandRow, CommandRows } from "../command.ts";
-import { answerWithCursor } from "../cursors/answer-with-cursor.ts";
-import { FoundDocuments, ListedDocuments } from "../cursors/batch-source.ts";
+import { collectionOperation } from "../access.ts";
+import type { CommandCall, CommandDefinition, CommandDefinitions } from "../command.ts";
+import { replyWithCursor } from "../cursors/answer-with-cursor.ts";
+import { QueryBatchSource, ArrayBatchSource } from "../cursors/batch-source.ts";
 import type { BatchSource } from "../cursors/batch-source.ts";
-import { TailingDocuments } from "../cursors/tailing-documents.ts";
-import { wholeNumber } from "../request/answer.ts";
+import { TailableBatchSource } from "../cursors/tailing-documents.ts";
+import { bsonInteger } from "../request/answer.ts";
 import {
-  countedPart,
+  countSkipAndLimit,
   countRequest,
   findArguments,
   findRequest,
@@ -35,13 +35,13 @@ const AWAIT_MS = 1000;
 /** The number of distinct values encoded between two checks of the time slice. */
 const STEP_VALUES = 2048;
 
-async function tail({ client, context }: Call, request: FindRequest): Promise<BatchSource> {
+async function tail({ client, context }: CommandCall, request: FindRequest): Promise<BatchSource> {
   const { clock, documents } = client.server;
   const { bucket, filter, projection, collation } = request;
   const info = documents.findBucket(context, bucket);
   // As in MongoDB, a tailable cursor on an empty collection is exhausted immediately.
   if (info === undefined || (await documents.stats(context, bucket)).documents === 0) {
-    return new ListedDocuments([]);
+    return new ArrayBatchSource([]);
   }
   if (cappedLimits(info.options) === undefined) {
     const text = "tailable cursor requested on non capped collection";
@@ -56,8 +56,8 @@ async function tail({ client, context }: Call, request: FindRequest): Promise<Ba
   return andThen(
     found,
     (cursor) =>
-      new TailingDocuments({
-        found: new FoundDocuments(cursor),
+      new TailableBatchSource({
+        found: new QueryBatchSource(cursor),
         feed,
         choose(document) {
           if (!wanted.matches(document)) return undefined;
@@ -67,9 +67,9 @@ async function tail({ client, context }: Call, request: FindRequest): Promise<Ba
   );
 }
 
-const find: CommandRow = {
+const find: CommandDefinition = {
   takes: findArguments,
-  operations: onCollection(documentOperations.find),
+  operations: collectionOperation(documentOperations.find),
   inTransaction: true,
   readsSnapshots: true,
   run(call) {
@@ -81,31 +81,31 @@ const find: CommandRow = {
     if (args.flag("tailable") === true) {
       const waitMs = args.flag("awaitData") === true ? AWAIT_MS : 0;
       return andThen(tail(call, request), (source) => {
-        return answerWithCursor(call, { ns, source, batchSize, isSingleBatch, waitMs });
+        return replyWithCursor(call, { ns, source, batchSize, isSingleBatch, waitMs });
       });
     }
     const asked = batchSize === 0 ? { ...request, isLazy: true } : request;
     return andThen(client.server.documents.find(context, asked), (cursor) => {
-      const source = new FoundDocuments(cursor, request.limit);
+      const source = new QueryBatchSource(cursor, request.limit);
       const { bucket } = request;
-      return answerWithCursor(call, { ns, source, batchSize, isSingleBatch, bucket });
+      return replyWithCursor(call, { ns, source, batchSize, isSingleBatch, bucket });
     });
   },
 };
 
-const count: CommandRow = {
+const count: CommandDefinition = {
   takes: ["query", "limit", "skip", "fields", ...queryArguments],
-  operations: onCollection(documentOperations.count),
+  operations: collectionOperation(documentOperations.count),
   run({ args, context, client }) {
     const { documents } = client.server;
-    const request = { ...countRequest(args), ...countedPart(args) };
-    return andThen(documents.count(context, request), (n) => documentOf({ n: wholeNumber(n) }));
+    const request = { ...countRequest(args), ...countSkipAndLimit(args) };
+    return andThen(documents.count(context, request), (n) => documentOf({ n: bsonInteger(n) }));
   },
 };
 
-const distinct: CommandRow = {
+const distinct: CommandDefinition = {
   takes: ["key", "query", ...queryArguments],
-  operations: onCollection(documentOperations.distinct),
+  operations: collectionOperation(documentOperations.distinct),
   inTransaction: true,
   readsSnapshots: true,
   run({ args, context, client, snapshotTime }) {
@@ -113,7 +113,7 @@ const distinct: CommandRow = {
     const request = { ...countRequest(args), path };
     const { documents, clock } = client.server;
     const found = documents.distinct(context, request);
-    const encoded = andThen(found, (values) => soonDone(sortedArray(values), clock));
+    const encoded = andThen(found, (values) => runSteps(sortedArray(values), clock));
     return andThen(encoded, (bytes) => (writer: BsonWriter) => {
       writer.rawField("values", { bytes, type: bsonTypes.array, at: 0, end: bytes.length });
       if (snapshotTime !== undefined) writer.field("atClusterTime", snapshotTime);
@@ -136,7 +136,7 @@ function* sortedArray(values: BsonArray): Generator<undefined, Buffer> {
 }
 
 /** Runs a generator in time slices, or synchronously if it finishes in its first step. */
-function soonDone<T>(steps: Generator<undefined, T>, clock: Clock): MaybePromise<T> {
+function runSteps<T>(steps: Generator<undefined, T>, clock: Clock): MaybePromise<T> {
   const first = steps.next();
   if (first.done === true) return first.value;
   let result: T;
@@ -146,4 +146,4 @@ function soonDone<T>(steps: Generator<undefined, T>, clock: Clock): MaybePromise
   return forEachInSlices(rest(), () => {}, clock).then(() => result);
 }
 
-export const readCommands: CommandRows = { find, count, distinct };
+export const readCommands: CommandDefinitions = { find, count, distinct };

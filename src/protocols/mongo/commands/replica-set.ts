@@ -2,20 +2,20 @@
 import { BsonDate, documentOf, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { onReplicaSet } from "../access.ts";
+import { replicaSetOperation } from "../access.ts";
 import { timestampOf } from "../cluster-time.ts";
-import type { Call, CommandRows } from "../command.ts";
-import { requireAdmin } from "./databases.ts";
-import { membership } from "./hello.ts";
+import type { CommandCall, CommandDefinitions } from "../command.ts";
+import { requireAdminDatabase } from "./databases.ts";
+import { replicaSetMembership } from "./hello.ts";
 
 const PRIMARY = 1;
 const SECONDARY = 2;
 
-export function replicaSetStatus(call: Call): BsonDocument {
-  requireAdmin(call);
+export function replicaSetStatus(call: CommandCall): BsonDocument {
+  requireAdminDatabase(call);
   const { client } = call;
   const { server } = client;
-  const { hosts, me, primary, isLeading, setName } = membership(client);
+  const { hosts, me, primary, isLeading, setName } = replicaSetMembership(client);
   const date = new BsonDate(server.clock.now());
   const seconds = Math.floor((server.clock.now() - server.startedAt) / 1000);
   const members = hosts.map((name, _id) =>
@@ -34,9 +34,9 @@ export function replicaSetStatus(call: Call): BsonDocument {
   return documentOf({ set: setName, date, myState: isLeading ? PRIMARY : SECONDARY, members });
 }
 
-function config(call: Call): BsonDocument {
-  requireAdmin(call);
-  const { hosts, setName } = membership(call.client);
+function config(call: CommandCall): BsonDocument {
+  requireAdminDatabase(call);
+  const { hosts, setName } = replicaSetMembership(call.client);
   const members = hosts.map((host, _id) => documentOf({ _id, host, priority: 1, votes: 1 }));
   return documentOf({
     config: documentOf({ _id: setName, version: 1, protocolVersion: 1n, members }),
@@ -47,14 +47,14 @@ function config(call: Call): BsonDocument {
  * Accepts replSetInitiate without changing anything. The replica set always exists, and its members
  * are the cluster's nodes.
  */
-function initiate(call: Call): BsonDocument {
-  requireAdmin(call);
+function initiate(call: CommandCall): BsonDocument {
+  requireAdminDatabase(call);
   const { setName } = call.client.server;
   const given = call.args.value(call.args.name);
   const name = (isDocument(given) ? given.get("_id") : undefined) ?? setName;
   if (name === setName) {
     const info2 = "The replica set needs no initiation: its configuration is unchanged";
-    return documentOf({ info2, me: membership(call.client).me });
+    return documentOf({ info2, me: replicaSetMembership(call.client).me });
   }
   const text = "Rejecting initiate with a set name that differs from the server's";
   const shown = typeof name === "string" ? `'${name.slice(0, 100)}'` : typeName(name);
@@ -62,8 +62,12 @@ function initiate(call: Call): BsonDocument {
   throw mqlError("InvalidReplicaSetConfig", `${text}: ${state}`);
 }
 
-export const replicaSetCommands: CommandRows = {
-  replSetGetStatus: { takes: ["initialSync"], operations: onReplicaSet, run: replicaSetStatus },
-  replSetGetConfig: { takes: ["commitmentStatus"], operations: onReplicaSet, run: config },
-  replSetInitiate: { takes: [], operations: onReplicaSet, run: initiate },
+export const replicaSetCommands: CommandDefinitions = {
+  replSetGetStatus: {
+    takes: ["initialSync"],
+    operations: replicaSetOperation,
+    run: replicaSetStatus,
+  },
+  replSetGetConfig: { takes: ["commitmentStatus"], operations: replicaSetOperation, run: config },
+  replSetInitiate: { takes: [], operations: replicaSetOperation, run: initiate },
 };

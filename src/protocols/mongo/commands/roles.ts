@@ -7,14 +7,16 @@ import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { roleNamesOf } from "../../../engine/auth/roles.ts";
 import type { Role } from "../../../engine/auth/roles.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import type { Call, CommandRow, CommandRows } from "../command.ts";
-import { describeRole, roleIn } from "../login/roles.ts";
-import { onUsers } from "../login/user-admin.ts";
+import type { CommandCall, CommandDefinition, CommandDefinitions } from "../command.ts";
+import { describeRole, parseRole } from "../login/roles.ts";
+import { userAdminOperation } from "../login/user-admin.ts";
 
-function rolesAskedFor({ args }: Call): readonly Role[] {
+function rolesAskedFor({ args }: CommandCall): readonly Role[] {
   const wanted = args.value(args.name) ?? null;
   if (typeof wanted === "string" || isDocument(wanted) || isArray(wanted)) {
-    const roles = (isArray(wanted) ? wanted : [wanted]).map((each) => roleIn(each, args.database));
+    const roles = (isArray(wanted) ? wanted : [wanted]).map((each) =>
+      parseRole(each, args.database),
+    );
     return roles.filter(({ name, database }) => roleNamesOf(database).includes(name));
   }
   const database = toBinaryString(args.database);
@@ -22,21 +24,21 @@ function rolesAskedFor({ args }: Call): readonly Role[] {
   return names.map((name) => ({ name, database }));
 }
 
-function rolesInfo(call: Call): BsonDocument {
+function rolesInfo(call: CommandCall): BsonDocument {
   const fields = documentOf({ isBuiltin: true, roles: [], inheritedRoles: [] });
   const roles = rolesAskedFor(call).map((role) => new Map([...describeRole(role), ...fields]));
   return documentOf({ roles });
 }
 
-const unsupported: CommandRow = {
-  operations: onUsers("acl|setuser"),
+const unsupported: CommandDefinition = {
+  operations: userAdminOperation("acl|setuser"),
   run() {
     const text = "User-defined roles are not supported: use built-in roles, or ACL SETUSER";
     throw mqlError("CommandNotSupported", text);
   },
 };
 
-export const roleCommands: CommandRows = {
+export const roleCommands: CommandDefinitions = {
   // Any user may call this, because it only describes the built-in roles.
   rolesInfo: {
     takes: ["showBuiltinRoles", "showPrivileges", "showAuthenticationRestrictions"],

@@ -12,15 +12,15 @@ import {
 } from "../../../models/documents/vector/search-index.ts";
 import type { SearchIndex } from "../../../models/documents/vector/search-index.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { onCollection } from "../access.ts";
-import type { Call, CommandRows } from "../command.ts";
-import { Fields } from "../request/fields.ts";
-import { collectionIn } from "../request/names.ts";
+import { collectionOperation } from "../access.ts";
+import type { CommandCall, CommandDefinitions } from "../command.ts";
+import { FieldReader } from "../request/fields.ts";
+import { requireCollectionName } from "../request/names.ts";
 
 const TYPE = "vectorSearch";
 const ID_BYTES = 12;
 
-function searchIndexesOf(call: Call, bucket: string): readonly SearchIndex<IndexInfo>[] {
+function searchIndexesOf(call: CommandCall, bucket: string): readonly SearchIndex<IndexInfo>[] {
   const { client, context } = call;
   const { documents } = client.server;
   if (documents.findBucket(context, bucket) === undefined) return [];
@@ -36,15 +36,15 @@ function idOf(name: string): string {
   return keyToBytes(sha256(bytes)).toString("hex", 0, ID_BYTES);
 }
 
-function isNamed(fields: Pick<Fields, "text">): (index: { readonly name: string }) => boolean {
+function isNamed(fields: Pick<FieldReader, "text">): (index: { readonly name: string }) => boolean {
   const name = fields.text("name");
   const id = fields.text("id");
   return ({ name: own }) => (name ?? own) === own && (id === undefined || id === idOf(own));
 }
 
-async function createSearchIndexes(call: Call): Promise<BsonDocument> {
+async function createSearchIndexes(call: CommandCall): Promise<BsonDocument> {
   const { args, client, context } = call;
-  const bucket = collectionIn(args);
+  const bucket = requireCollectionName(args);
   const known = new Map(searchIndexesOf(call, bucket).map((each) => [each.name, each.definition]));
   const specs = (args.array("indexes") ?? args.missing("indexes")).map(parseSpec);
   const parts = specs.flatMap(({ name, definition }) => {
@@ -65,7 +65,7 @@ function parseSpec(spec: BsonValue): { readonly name: string; readonly definitio
   if (!isDocument(spec)) {
     throw mqlError("TypeMismatch", "The elements of the 'indexes' array must be objects");
   }
-  const fields = Fields.of("createSearchIndexes.indexes", spec);
+  const fields = FieldReader.of("createSearchIndexes.indexes", spec);
   const type = fields.text("type") ?? "search";
   if (type !== TYPE) {
     const text = `Search indexes of type '${type}' need Atlas Search, which is not supported`;
@@ -75,7 +75,7 @@ function parseSpec(spec: BsonValue): { readonly name: string; readonly definitio
   return { name: fields.text("name") ?? "default", definition };
 }
 
-function namedIndex(call: Call, bucket: string): SearchIndex<IndexInfo> {
+function namedIndex(call: CommandCall, bucket: string): SearchIndex<IndexInfo> {
   const { args } = call;
   const wanted = args.text("name") ?? args.text("id") ?? args.missing("name");
   const found = searchIndexesOf(call, bucket).find(isNamed(args));
@@ -86,9 +86,9 @@ function namedIndex(call: Call, bucket: string): SearchIndex<IndexInfo> {
   throw mqlError(hasBucket ? "IndexNotFound" : "NamespaceNotFound", text, { kind: "NOT_FOUND" });
 }
 
-async function updateSearchIndex(call: Call): Promise<BsonDocument> {
+async function updateSearchIndex(call: CommandCall): Promise<BsonDocument> {
   const { args, client, context } = call;
-  const bucket = collectionIn(args);
+  const bucket = requireCollectionName(args);
   const { name, definition: before } = namedIndex(call, bucket);
   const definition = args.document("definition") ?? args.missing("definition");
   if (!areEqual(before, definition)) {
@@ -98,8 +98,8 @@ async function updateSearchIndex(call: Call): Promise<BsonDocument> {
   return new Map();
 }
 
-function dropSearchIndex(call: Call): BsonDocument {
-  const bucket = collectionIn(call.args);
+function dropSearchIndex(call: CommandCall): BsonDocument {
+  const bucket = requireCollectionName(call.args);
   const [first] = namedIndex(call, bucket).parts;
   call.client.server.documents.dropIndexes(call.context, bucket, first?.name ?? "");
   return new Map();
@@ -107,11 +107,11 @@ function dropSearchIndex(call: Call): BsonDocument {
 
 /** Returns the output of the $listSearchIndexes stage. */
 export function listSearchIndexes(
-  call: Call,
+  call: CommandCall,
   bucket: string,
   argument: BsonValue,
 ): readonly BsonDocument[] {
-  const fields = Fields.of("$listSearchIndexes", isDocument(argument) ? argument : new Map());
+  const fields = FieldReader.of("$listSearchIndexes", isDocument(argument) ? argument : new Map());
   const found = searchIndexesOf(call, bucket).filter(isNamed(fields));
   return found.map(({ name, definition, parts }) => {
     const failed = parts.find(({ state }) => state === "failed");
@@ -128,20 +128,20 @@ export function listSearchIndexes(
   });
 }
 
-export const searchIndexCommands: CommandRows = {
+export const searchIndexCommands: CommandDefinitions = {
   createSearchIndexes: {
     takes: ["indexes"],
-    operations: onCollection(documentOperations.createIndex),
+    operations: collectionOperation(documentOperations.createIndex),
     run: createSearchIndexes,
   },
   updateSearchIndex: {
     takes: ["name", "id", "definition"],
-    operations: onCollection(documentOperations.createIndex),
+    operations: collectionOperation(documentOperations.createIndex),
     run: updateSearchIndex,
   },
   dropSearchIndex: {
     takes: ["name", "id"],
-    operations: onCollection(documentOperations.dropIndex),
+    operations: collectionOperation(documentOperations.dropIndex),
     run: dropSearchIndex,
   },
 };

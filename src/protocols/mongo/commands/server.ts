@@ -7,10 +7,10 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { within } from "../../../ports/sleep.ts";
 import { sumStatistics } from "../../../sharding/documents/divided-reads.ts";
-import { onServer } from "../access.ts";
-import type { Call, CommandRows } from "../command.ts";
+import { serverOperation } from "../access.ts";
+import type { CommandCall, CommandDefinitions } from "../command.ts";
 import { describeRole, rolesOf } from "../login/roles.ts";
-import { wholeNumber } from "../request/answer.ts";
+import { bsonInteger } from "../request/answer.ts";
 import { countsDocument } from "../traffic.ts";
 import { DOCUMENT_BYTES_MAX } from "./hello.ts";
 import { replicaSetStatus } from "./replica-set.ts";
@@ -35,7 +35,7 @@ function buildInfo(): BsonDocument {
   });
 }
 
-async function serverStatus({ client }: Call): Promise<BsonDocument> {
+async function serverStatus({ client }: CommandCall): Promise<BsonDocument> {
   const { server } = client;
   const { clock, sessions, startedAt, relayLink } = server;
   const uptime = Math.max(0, clock.now() - startedAt);
@@ -78,20 +78,20 @@ async function serverStatus({ client }: Call): Promise<BsonDocument> {
  * Runs getDiagnosticData, which metrics exporters call instead of serverStatus and
  * replSetGetStatus.
  */
-async function diagnosticData(call: Call): Promise<BsonDocument> {
+async function diagnosticData(call: CommandCall): Promise<BsonDocument> {
   const status = await serverStatus(call);
   const now = new BsonDate(call.client.server.clock.now());
   const parts = { replSetGetStatus: replicaSetStatus(call), serverStatus: status };
   return documentOf({ data: documentOf({ start: now, ...parts, end: now }) });
 }
 
-function hostInfo({ client }: Call): BsonDocument {
+function hostInfo({ client }: CommandCall): BsonDocument {
   return documentOf({
     system: documentOf({
       currentTime: new BsonDate(client.server.clock.now()),
       hostname: hostname(),
       cpuAddrSize: 64,
-      memSizeMB: wholeNumber(Math.floor(totalmem() / MEGABYTE)),
+      memSizeMB: bsonInteger(Math.floor(totalmem() / MEGABYTE)),
       numCores: cpus().length,
       cpuArch: arch(),
     }),
@@ -107,7 +107,7 @@ const parameters: BsonDocument = documentOf({
   enableTestCommands: false,
 });
 
-function getParameter({ args, client }: Call): BsonDocument {
+function getParameter({ args, client }: CommandCall): BsonDocument {
   const wanted = args.value(args.name);
   const options = isDocument(wanted) ? wanted : undefined;
   const isAll = wanted === "*" || options?.get("allParameters") === true;
@@ -119,7 +119,7 @@ function getParameter({ args, client }: Call): BsonDocument {
 }
 
 /** Returns an empty log, because the server logs to standard error. */
-function getLog({ args }: Call): BsonDocument {
+function getLog({ args }: CommandCall): BsonDocument {
   const name = args.text(args.name);
   if (name === "*") return documentOf({ names: ["global", "startupWarnings"] });
   if (name !== "global" && name !== "startupWarnings") {
@@ -128,7 +128,7 @@ function getLog({ args }: Call): BsonDocument {
   return documentOf({ totalLinesWritten: 0, log: [] });
 }
 
-function connectionStatus({ args, client }: Call): BsonDocument {
+function connectionStatus({ args, client }: CommandCall): BsonDocument {
   const { account, hasProved } = client;
   const user = Buffer.from(account.name, "latin1").toString("utf8");
   return documentOf({
@@ -140,7 +140,7 @@ function connectionStatus({ args, client }: Call): BsonDocument {
   });
 }
 
-function listCommands({ commands: { all } }: Call): BsonDocument {
+function listCommands({ commands: { all } }: CommandCall): BsonDocument {
   const commands = all.map(({ name, operations }) => {
     const help = documentOf({ help: "", requiresAuth: operations !== "login" });
     return [name, help] as const;
@@ -148,19 +148,19 @@ function listCommands({ commands: { all } }: Call): BsonDocument {
   return documentOf({ commands: new Map<string, BsonValue>(commands) });
 }
 
-export const serverCommands: CommandRows = {
+export const serverCommands: CommandDefinitions = {
   ping: { takes: [], operations: "login", run: () => new Map() },
   buildInfo: { aliases: ["buildinfo"], takes: [], operations: "login", run: buildInfo },
-  serverStatus: { operations: onServer("info"), run: serverStatus },
+  serverStatus: { operations: serverOperation("info"), run: serverStatus },
   hostInfo: {
     aliases: ["hostinfo"],
     takes: [],
-    operations: onServer("info"),
+    operations: serverOperation("info"),
     run: hostInfo,
   },
-  getDiagnosticData: { takes: [], operations: onServer("info"), run: diagnosticData },
+  getDiagnosticData: { takes: [], operations: serverOperation("info"), run: diagnosticData },
   getParameter: { operations: "user", run: getParameter },
-  getLog: { takes: [], operations: onServer("info"), run: getLog },
+  getLog: { takes: [], operations: serverOperation("info"), run: getLog },
   connectionStatus: {
     takes: ["showPrivileges"],
     operations: "login",
@@ -168,7 +168,7 @@ export const serverCommands: CommandRows = {
   },
   getCmdLineOpts: {
     takes: [],
-    operations: onServer("info"),
+    operations: serverOperation("info"),
     run: () => documentOf({ argv: ["cronosdb", "serve"], parsed: new Map() }),
   },
   whatsmyuri: {

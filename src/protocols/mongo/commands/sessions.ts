@@ -3,31 +3,31 @@ import { Binary, documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { writeSession } from "../../../models/documents/receipts.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { onServer } from "../access.ts";
-import type { Call, CommandRows } from "../command.ts";
+import { serverOperation } from "../access.ts";
+import type { CommandCall, CommandDefinitions } from "../command.ts";
 import { withIsolationAdvice } from "../sessions/isolation.ts";
-import { sessionIdIn, sessionsOf, transactionNumber } from "../sessions/session-id.ts";
+import { parseSessionId, sessionIdPrefix, transactionNumber } from "../sessions/session-id.ts";
 import type { ClientSession } from "../sessions/client-session.ts";
-import { SESSION_MINUTES } from "./hello.ts";
+import { SESSION_TIMEOUT_MINUTES } from "./hello.ts";
 
 const done: BsonDocument = new Map();
 
-function startSession({ client }: Call): BsonDocument {
+function startSession({ client }: CommandCall): BsonDocument {
   const bytes = Buffer.from(client.server.random.bytes(16));
   // Set the version and variant bits of a random (version 4) UUID.
   bytes[6] = ((bytes[6] as number) & 0x0f) | 0x40;
   bytes[8] = ((bytes[8] as number) & 0x3f) | 0x80;
   return documentOf({
     id: documentOf({ id: new Binary(4, bytes) }),
-    timeoutMinutes: SESSION_MINUTES,
+    timeoutMinutes: SESSION_TIMEOUT_MINUTES,
   });
 }
 
 /** Rolls back the open transactions of the given sessions, and closes their cursors. */
-async function endSessions({ args, client }: Call): Promise<BsonDocument> {
+async function endSessions({ args, client }: CommandCall): Promise<BsonDocument> {
   const { sessions, cursors, documents } = client.server;
   const all = args.array(args.name) ?? args.missing(args.name);
-  const ids = all.map((each) => sessionIdIn(client, each));
+  const ids = all.map((each) => parseSessionId(client, each));
   for (const id of ids) {
     sessions.end(id);
     cursors.endOf(id);
@@ -37,13 +37,13 @@ async function endSessions({ args, client }: Call): Promise<BsonDocument> {
 }
 
 /** Returns the session and number of the transaction to commit or abort. */
-function transactionOf({ args, transaction }: Call): readonly [ClientSession, bigint] {
+function transactionOf({ args, transaction }: CommandCall): readonly [ClientSession, bigint] {
   if (transaction !== undefined) return [transaction, transactionNumber(args)];
   const text = `${args.name} must be run within a transaction: lsid and txnNumber are missing`;
   throw mqlError("NoSuchTransaction", text);
 }
 
-export const sessionCommands: CommandRows = {
+export const sessionCommands: CommandDefinitions = {
   startSession: { takes: [], operations: "user", run: startSession },
   // There is nothing to refresh, because a session id stays usable without being registered.
   refreshSessions: { takes: [], operations: "user", run: () => done },
@@ -54,13 +54,13 @@ export const sessionCommands: CommandRows = {
     run(call) {
       const { args, client } = call;
       if (args.array(args.name)?.length !== 0) return endSessions(call);
-      client.server.sessions.endAll(sessionsOf(client));
+      client.server.sessions.endAll(sessionIdPrefix(client));
       return done;
     },
   },
   killAllSessions: {
     takes: [],
-    operations: onServer("client|kill"),
+    operations: serverOperation("client|kill"),
     run({ client }) {
       client.server.sessions.endAll("");
       return done;

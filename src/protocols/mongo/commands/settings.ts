@@ -6,13 +6,18 @@ import { BsonDate, documentOf, Double } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { onCollection, onDatabase, onReplicaSet, onServer } from "../access.ts";
-import type { Call, CommandRow, CommandRows } from "../command.ts";
-import { collectionIn } from "../request/names.ts";
-import { requireAdmin } from "./databases.ts";
+import {
+  collectionOperation,
+  databaseOperation,
+  replicaSetOperation,
+  serverOperation,
+} from "../access.ts";
+import type { CommandCall, CommandDefinition, CommandDefinitions } from "../command.ts";
+import { requireCollectionName } from "../request/names.ts";
+import { requireAdminDatabase } from "./databases.ts";
 import { compatibilityVersion } from "./server-version.ts";
 
-function setVersion({ args }: Call): BsonDocument {
+function setVersion({ args }: CommandCall): BsonDocument {
   const version = args.text(args.name);
   if (version === compatibilityVersion) return new Map();
   const text = `Invalid feature compatibility version value '${version?.slice(0, 20)}'`;
@@ -23,7 +28,7 @@ function setVersion({ args }: Call): BsonDocument {
  * Returns fixed default concerns whatever was set, because every write is on disk when it is
  * acknowledged.
  */
-function defaultConcerns({ client }: Call): BsonDocument {
+function defaultConcerns({ client }: CommandCall): BsonDocument {
   return documentOf({
     defaultReadConcern: documentOf({ level: "local" }),
     defaultWriteConcern: documentOf({ w: "majority", wtimeout: 0 }),
@@ -33,29 +38,32 @@ function defaultConcerns({ client }: Call): BsonDocument {
   });
 }
 
-function profile({ args }: Call): BsonDocument {
+function profile({ args }: CommandCall): BsonDocument {
   const isWanted = (args.number(args.name) ?? 0) > 0;
   const note = isWanted ? "There is no profiler: the level stays 0" : undefined;
   return documentOf({ was: 0, slowms: 100, sampleRate: new Double(1), note });
 }
 
-function fsync({ args }: Call): BsonDocument {
+function fsync({ args }: CommandCall): BsonDocument {
   if (args.flag("lock") !== true) return documentOf({ numFiles: 1 });
   const text = "fsync with 'lock' is not supported: use cronosdb backup for a consistent copy";
   throw mqlError("CommandNotSupported", text);
 }
 
-function compact({ args, client, context }: Call): BsonDocument {
-  const info = client.server.documents.findBucket(context, collectionIn(args));
+function compact({ args, client, context }: CommandCall): BsonDocument {
+  const info = client.server.documents.findBucket(context, requireCollectionName(args));
   if (info === undefined) throw mqlError("NamespaceNotFound", "collection does not exist");
   return documentOf({ bytesFreed: 0 });
 }
 
-function ofAdmin(operations: CommandRow["operations"], run: CommandRow["run"]): CommandRow {
+function adminCommand(
+  operations: CommandDefinition["operations"],
+  run: CommandDefinition["run"],
+): CommandDefinition {
   return {
     operations,
     run(call) {
-      requireAdmin(call);
+      requireAdminDatabase(call);
       return run(call);
     },
   };
@@ -64,18 +72,18 @@ function ofAdmin(operations: CommandRow["operations"], run: CommandRow["run"]): 
 const done = (): BsonDocument => new Map();
 const noTotals = documentOf({ note: "Times are not counted by collection" });
 
-export const settingCommands: CommandRows = {
-  setFeatureCompatibilityVersion: ofAdmin(onReplicaSet, setVersion),
-  getDefaultRWConcern: ofAdmin(onReplicaSet, defaultConcerns),
-  setDefaultRWConcern: ofAdmin(onReplicaSet, defaultConcerns),
-  fsync: ofAdmin(onServer("client|kill"), fsync),
-  logRotate: ofAdmin(onServer("client|kill"), done),
-  top: ofAdmin(onServer("info"), () => documentOf({ totals: noTotals })),
+export const settingCommands: CommandDefinitions = {
+  setFeatureCompatibilityVersion: adminCommand(replicaSetOperation, setVersion),
+  getDefaultRWConcern: adminCommand(replicaSetOperation, defaultConcerns),
+  setDefaultRWConcern: adminCommand(replicaSetOperation, defaultConcerns),
+  fsync: adminCommand(serverOperation("client|kill"), fsync),
+  logRotate: adminCommand(serverOperation("client|kill"), done),
+  top: adminCommand(serverOperation("info"), () => documentOf({ totals: noTotals })),
   connPoolStats: {
-    operations: onServer("info"),
+    operations: serverOperation("info"),
     run: () => documentOf({ totalInUse: 0, totalAvailable: 0, totalCreated: 0, hosts: new Map() }),
   },
-  profile: { operations: onDatabase(documentOperations.describe), run: profile },
-  compact: { operations: onCollection(documentOperations.create), run: compact },
-  planCacheClear: { operations: onCollection(documentOperations.create), run: done },
+  profile: { operations: databaseOperation(documentOperations.describe), run: profile },
+  compact: { operations: collectionOperation(documentOperations.create), run: compact },
+  planCacheClear: { operations: collectionOperation(documentOperations.create), run: done },
 };

@@ -3,17 +3,20 @@ import { documentOf } from "../../../bson/types.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { ShardKey } from "../../../mql/divided/shard-key.ts";
-import type { Call, CommandRows } from "../command.ts";
+import type { CommandCall, CommandDefinitions } from "../command.ts";
 import { splitNamespace } from "../request/names.ts";
-import { requireAdmin } from "./databases.ts";
+import { requireAdminDatabase } from "./databases.ts";
 
-function collectionOf({ args }: Call): { readonly namespace: string; readonly bucket: string } {
+function collectionOf({ args }: CommandCall): {
+  readonly namespace: string;
+  readonly bucket: string;
+} {
   const [namespace, bucket] = splitNamespace(args.text(args.name) ?? args.missing(args.name));
   return { namespace, bucket };
 }
 
-async function shardCollection(call: Call): Promise<BsonDocument> {
-  requireAdmin(call);
+async function shardCollection(call: CommandCall): Promise<BsonDocument> {
+  requireAdminDatabase(call);
   const { args, client } = call;
   const { namespace, bucket } = collectionOf(call);
   const { documents } = client.server;
@@ -28,7 +31,7 @@ async function shardCollection(call: Call): Promise<BsonDocument> {
   return documentOf({ collectionsharded: `${namespace}.${bucket}` });
 }
 
-export const shardingCommands: CommandRows = {
+export const shardingCommands: CommandDefinitions = {
   enableSharding: { takes: ["primaryShard"], operations: "user", run: () => new Map() },
   shardCollection: {
     aliases: ["shardcollection", "reshardCollection"],

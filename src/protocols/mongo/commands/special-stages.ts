@@ -5,31 +5,35 @@
 import { BsonDate, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
-import type { Call } from "../command.ts";
-import { Fields } from "../request/fields.ts";
-import { collectionFigures } from "./figures.ts";
-import { describeSession, sessionIdOf, sessionsOf } from "../sessions/session-id.ts";
-import { allIndexes } from "./indexes.ts";
+import type { CommandCall } from "../command.ts";
+import { FieldReader } from "../request/fields.ts";
+import { collectionStatistics } from "./figures.ts";
+import { describeSession, sessionIdOf, sessionIdPrefix } from "../sessions/session-id.ts";
+import { visibleIndexSpecs } from "./indexes.ts";
 import { operationsInProgress } from "./operations.ts";
 import { listSearchIndexes } from "./search-indexes.ts";
 
 /** A function that produces the output documents of a first stage. */
 type Stage = (
-  call: Call,
+  call: CommandCall,
   bucket: string,
   argument: BsonValue,
 ) => MaybePromise<readonly BsonDocument[]>;
 
-async function collStats(call: Call, bucket: string, argument: BsonValue): Promise<BsonDocument[]> {
+async function collStats(
+  call: CommandCall,
+  bucket: string,
+  argument: BsonValue,
+): Promise<BsonDocument[]> {
   const { args, client } = call;
   const document = isDocument(argument) ? argument : new Map<string, BsonValue>();
-  const fields = Fields.of("$collStats", document);
+  const fields = FieldReader.of("$collStats", document);
   for (const name of document.keys()) {
     fields.checkName(name, ["latencyStats", "storageStats", "count", "queryExecStats"]);
   }
   const storage = fields.document("storageStats");
-  const scale = storage && Fields.of("$collStats.storageStats", storage).count("scale");
-  const figures = await collectionFigures(call, bucket, Math.max(scale ?? 1, 1));
+  const scale = storage && FieldReader.of("$collStats.storageStats", storage).count("scale");
+  const figures = await collectionStatistics(call, bucket, Math.max(scale ?? 1, 1));
   return [
     documentOf({
       ns: `${args.database}.${bucket}`,
@@ -42,14 +46,14 @@ async function collStats(call: Call, bucket: string, argument: BsonValue): Promi
 }
 
 /** Runs $indexStats. Index usage is not tracked, so the access counts are 0. */
-function indexStats(call: Call, bucket: string): readonly BsonDocument[] {
+function indexStats(call: CommandCall, bucket: string): readonly BsonDocument[] {
   const { client, context } = call;
   const { documents, clock } = client.server;
   const info = documents.findBucket(context, bucket);
   if (info === undefined) return [];
   const accesses = documentOf({ ops: 0n, since: new BsonDate(clock.now()) });
   const host = client.server.publicAddress ?? client.connection.reachedAt;
-  return allIndexes(call, info).map((spec) => {
+  return visibleIndexSpecs(call, info).map((spec) => {
     const name = spec.get("name");
     const key = spec.get("key");
     return documentOf({ name, key, host, accesses, spec });
@@ -57,14 +61,18 @@ function indexStats(call: Call, bucket: string): readonly BsonDocument[] {
 }
 
 /** Runs $listLocalSessions, which lists the caller's session and the sessions that have written. */
-function localSessions(call: Call, _bucket: string, argument: BsonValue): readonly BsonDocument[] {
+function localSessions(
+  call: CommandCall,
+  _bucket: string,
+  argument: BsonValue,
+): readonly BsonDocument[] {
   const { client, args } = call;
   const { clock, sessions } = client.server;
   const isOfAll = isDocument(argument) && argument.get("allUsers") === true;
   const own = sessionIdOf(client, args);
   const now = { wall: clock.now(), monotonic: clock.monotonic() };
   const uses = new Map(own === undefined ? [] : [[own, now.monotonic]]);
-  for (const { id, lastMove } of sessions.all(isOfAll ? "" : sessionsOf(client))) {
+  for (const { id, lastMove } of sessions.all(isOfAll ? "" : sessionIdPrefix(client))) {
     uses.set(id, lastMove);
   }
   return [...uses].map(([id, lastUse]) =>
@@ -75,12 +83,12 @@ function localSessions(call: Call, _bucket: string, argument: BsonValue): readon
   );
 }
 
-function currentOp(call: Call, _bucket: string, argument: BsonValue): ReturnType<Stage> {
+function currentOp(call: CommandCall, _bucket: string, argument: BsonValue): ReturnType<Stage> {
   const withIdle = isDocument(argument) && argument.get("idleConnections") === true;
   return operationsInProgress(call, { withIdle, withOtherUsers: true });
 }
 
-export const specialStages: ReadonlyMap<string, Stage> = new Map<string, Stage>([
+export const serverInfoStages: ReadonlyMap<string, Stage> = new Map<string, Stage>([
   ["$collStats", collStats],
   ["$indexStats", indexStats],
   ["$currentOp", currentOp],

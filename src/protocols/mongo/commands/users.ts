@@ -14,25 +14,30 @@ import { suppliedPassword } from "../../../engine/auth/rules.ts";
 import type { SuppliedPassword } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import type { Call, CommandRows } from "../command.ts";
+import type { CommandCall, CommandDefinitions } from "../command.ts";
 import {
   describeRole,
   hasOnlyRoles,
-  rolesIn,
+  parseRoles,
   rolesOf,
-  textOf,
+  binaryToUtf8,
   withChangedRoles,
   withOnlyRoles,
 } from "../login/roles.ts";
-import { checkDatabases, checkUser, isAdministered, onUsers } from "../login/user-admin.ts";
+import {
+  requireUserAdminOf,
+  checkMayManageUser,
+  isManagedByCaller,
+  userAdminOperation,
+} from "../login/user-admin.ts";
 
 const userArguments = ["pwd", "roles", "mechanisms", "digestPassword", "customData"] as const;
 
-function nameIn({ args }: Call): string {
+function nameIn({ args }: CommandCall): string {
   return args.text(args.name) ?? args.missing(args.name);
 }
 
-function passwordIn({ args }: Call): SuppliedPassword | undefined {
+function passwordIn({ args }: CommandCall): SuppliedPassword | undefined {
   const password = args.text("pwd");
   const mechanisms = args.array("mechanisms");
   if (mechanisms !== undefined && !mechanisms.includes("SCRAM-SHA-256")) {
@@ -46,22 +51,22 @@ function passwordIn({ args }: Call): SuppliedPassword | undefined {
   return password === undefined ? undefined : suppliedPassword(toBinaryString(password));
 }
 
-function changed(call: Call, before: AccessState, password?: SuppliedPassword): AccessState {
+function changed(call: CommandCall, before: AccessState, password?: SuppliedPassword): AccessState {
   const { args } = call;
   const given = args.array("roles");
-  const roles = given && rolesIn(given, args.database);
-  checkDatabases(call, roles ?? []);
+  const roles = given && parseRoles(given, args.database);
+  requireUserAdminOf(call, roles ?? []);
   return {
     ...(roles === undefined ? before : withOnlyRoles(before, roles)),
     ...(password === undefined ? {} : { noPassword: false, passwords: [password.sha256] }),
   };
 }
 
-async function createUser(call: Call): Promise<BsonDocument> {
+async function createUser(call: CommandCall): Promise<BsonDocument> {
   const { args, client } = call;
   const name = nameIn(call);
   if (args.value("roles") === undefined) args.missing("roles");
-  checkDatabases(call, [{ database: toBinaryString(args.database) }]);
+  requireUserAdminOf(call, [{ database: toBinaryString(args.database) }]);
   const password = passwordIn(call);
   if (password === undefined) {
     const text = "Must provide a 'pwd' field for all user documents, except those with '$external'";
@@ -72,54 +77,54 @@ async function createUser(call: Call): Promise<BsonDocument> {
     throw mqlError(51003, `User "${name}@${args.database}" already exists`);
   };
   await client.server.engine.users.update(toBinaryString(name), make, [password]);
-  await note(call, "created the user", name);
+  await audit(call, "created the user", name);
   return new Map();
 }
 
-async function updateUser(call: Call): Promise<BsonDocument> {
+async function updateUser(call: CommandCall): Promise<BsonDocument> {
   const name = nameIn(call);
   const password = passwordIn(call);
   const change = (before: AccessState | undefined): AccessState => {
     if (before === undefined) throw noUser(call);
-    checkUser(call, before, "acl|setuser");
+    checkMayManageUser(call, before, "acl|setuser");
     return changed(call, before, password);
   };
   const given = password === undefined ? [] : [password];
   await call.client.server.engine.users.update(toBinaryString(name), change, given);
-  await note(call, "changed the user", name);
+  await audit(call, "changed the user", name);
   return new Map();
 }
 
 /** Runs grantRolesToUser if `isGrant` is true, and revokeRolesFromUser otherwise. */
-async function changeRoles(call: Call, isGrant: boolean): Promise<BsonDocument> {
+async function changeRoles(call: CommandCall, isGrant: boolean): Promise<BsonDocument> {
   const { args, client } = call;
   const name = nameIn(call);
-  const given = rolesIn(args.array("roles") ?? args.missing("roles"), args.database);
+  const given = parseRoles(args.array("roles") ?? args.missing("roles"), args.database);
   if (given.length === 0) {
     throw mqlError("BadValue", `${args.name} command requires a non-empty "roles" array`);
   }
   const change = (before: AccessState | undefined): AccessState => {
-    checkDatabases(call, given);
+    requireUserAdminOf(call, given);
     if (before === undefined) throw noUser(call);
     const kept = rolesOf(before).filter((role) => !given.some((each) => isSameRole(each, role)));
     return withChangedRoles(before, isGrant ? [...kept, ...given] : kept);
   };
   await client.server.engine.users.update(toBinaryString(name), change, []);
-  await note(call, "changed the user", name);
+  await audit(call, "changed the user", name);
   return new Map();
 }
 
-function noUser(call: Call): Error {
+function noUser(call: CommandCall): Error {
   return mqlError("UserNotFound", `User ${nameIn(call)}@${call.args.database} not found`);
 }
 
-async function dropUser(call: Call): Promise<BsonDocument> {
+async function dropUser(call: CommandCall): Promise<BsonDocument> {
   const name = nameIn(call);
   const { users } = call.client.server.engine;
   const state = users.find(toBinaryString(name))?.access.state;
-  if (state !== undefined) checkUser(call, state, "acl|deluser");
+  if (state !== undefined) checkMayManageUser(call, state, "acl|deluser");
   const count = state === undefined ? 0 : await users.delete([toBinaryString(name)]);
-  if (count > 0) return note(call, "deleted the user", name).then(() => new Map());
+  if (count > 0) return audit(call, "deleted the user", name).then(() => new Map());
   throw mqlError("UserNotFound", `User '${name}@${call.args.database}' not found`);
 }
 
@@ -127,7 +132,7 @@ async function dropUser(call: Call): Promise<BsonDocument> {
  * Drops the users who have permissions only in this database, since users do not belong to a
  * database.
  */
-async function dropAllUsersFromDatabase(call: Call): Promise<BsonDocument> {
+async function dropAllUsersFromDatabase(call: CommandCall): Promise<BsonDocument> {
   const { args, client } = call;
   const { users } = client.server.engine;
   const isOfDatabase = ({ name, access }: Account): boolean => {
@@ -138,16 +143,16 @@ async function dropAllUsersFromDatabase(call: Call): Promise<BsonDocument> {
   };
   const names = users.all.filter(isOfDatabase).map(({ name }) => name);
   const n = names.length === 0 ? 0 : await users.delete(names);
-  if (n > 0) await note(call, "deleted users", `${n} of ${args.database}`);
+  if (n > 0) await audit(call, "deleted users", `${n} of ${args.database}`);
   return documentOf({ n });
 }
 
-function mayRun(call: Call, user: AccessState, command: string): boolean {
+function mayRun(call: CommandCall, user: AccessState, command: string): boolean {
   const { access } = call.client.account;
-  return access.denial(adminRequest(command)) === undefined || isAdministered(call, user);
+  return access.denial(adminRequest(command)) === undefined || isManagedByCaller(call, user);
 }
 
-function note({ client }: Call, operation: string, detail: string): Promise<void> {
+function audit({ client }: CommandCall, operation: string, detail: string): Promise<void> {
   return client.server.engine.users.changes.note(client.account, { operation, detail });
 }
 
@@ -160,7 +165,7 @@ function namesIn(value: BsonValue | undefined): readonly string[] | undefined {
 }
 
 function describe({ name, access: { state } }: Account, database: string): BsonDocument {
-  const user = textOf(name);
+  const user = binaryToUtf8(name);
   const canLogIn = Object.keys(state.scram ?? {}).length > 0;
   return documentOf({
     _id: `${database}.${user}`,
@@ -171,7 +176,7 @@ function describe({ name, access: { state } }: Account, database: string): BsonD
   });
 }
 
-function asksForItself({ args, client }: Call): boolean {
+function asksForItself({ args, client }: CommandCall): boolean {
   const names = namesIn(args.value(args.name)) ?? [];
   return names.length > 0 && names.every((name) => toBinaryString(name) === client.account.name);
 }
@@ -180,36 +185,36 @@ const shown = ["Credentials", "CustomData", "Privileges", "AuthenticationRestric
   (part) => `show${part}`,
 );
 
-export const userCommands: CommandRows = {
+export const userCommands: CommandDefinitions = {
   createUser: {
     takes: userArguments,
-    operations: onUsers("acl|setuser"),
+    operations: userAdminOperation("acl|setuser"),
     run: createUser,
   },
   updateUser: {
     takes: userArguments,
-    operations: onUsers("acl|setuser"),
+    operations: userAdminOperation("acl|setuser"),
     run: updateUser,
   },
   grantRolesToUser: {
     takes: ["roles"],
-    operations: onUsers("acl|setuser"),
+    operations: userAdminOperation("acl|setuser"),
     run: (call) => changeRoles(call, true),
   },
   revokeRolesFromUser: {
     takes: ["roles"],
-    operations: onUsers("acl|setuser"),
+    operations: userAdminOperation("acl|setuser"),
     run: (call) => changeRoles(call, false),
   },
-  dropUser: { takes: [], operations: onUsers("acl|deluser"), run: dropUser },
+  dropUser: { takes: [], operations: userAdminOperation("acl|deluser"), run: dropUser },
   dropAllUsersFromDatabase: {
     takes: [],
-    operations: onUsers("acl|deluser"),
+    operations: userAdminOperation("acl|deluser"),
     run: dropAllUsersFromDatabase,
   },
   usersInfo: {
     takes: [...shown, "filter"],
-    operations: (call) => (asksForItself(call) ? [] : onUsers("acl|list")(call)),
+    operations: (call) => (asksForItself(call) ? [] : userAdminOperation("acl|list")(call)),
     run(call) {
       const { args, client } = call;
       const names = namesIn(args.value(args.name))?.map(toBinaryString);

@@ -9,17 +9,17 @@ import type {
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
-import { onCollection } from "../access.ts";
-import type { Call, CommandRow, CommandRows } from "../command.ts";
-import type { Answer } from "../request/answer.ts";
-import { withinRoom } from "../request/failure.ts";
-import type { Fields } from "../request/fields.ts";
-import { collectionIn } from "../request/names.ts";
-import { statementOnce } from "../request/once.ts";
-import { maxTimeIn } from "../request/query-options.ts";
-import { RawFields } from "../request/raw-fields.ts";
-import { batched, runBatch } from "../request/batches.ts";
-import { checkCount, statementError } from "../request/statements.ts";
+import { collectionOperation } from "../access.ts";
+import type { CommandCall, CommandDefinition, CommandDefinitions } from "../command.ts";
+import type { CommandReply } from "../request/answer.ts";
+import { limitErrInfoSize } from "../request/failure.ts";
+import type { FieldReader } from "../request/fields.ts";
+import { requireCollectionName } from "../request/names.ts";
+import { retryableStatementId } from "../request/once.ts";
+import { readMaxTimeMs } from "../request/query-options.ts";
+import { RawFieldReader } from "../request/raw-fields.ts";
+import { batchWrites, runBatch } from "../request/batches.ts";
+import { checkStatementCount, statementError } from "../request/statements.ts";
 
 const writeArguments = ["ordered", "bypassDocumentValidation", "stmtId", "stmtIds"] as const;
 /**
@@ -28,16 +28,16 @@ const writeArguments = ["ordered", "bypassDocumentValidation", "stmtId", "stmtId
  */
 const timestamps = "bypassEmptyTsReplacement";
 
-const insert: CommandRow = {
+const insert: CommandDefinition = {
   takes: ["documents", timestamps, ...writeArguments],
-  operations: onCollection(documentOperations.insertMany),
+  operations: collectionOperation(documentOperations.insertMany),
   inTransaction: true,
   isRetryable: true,
   run(call) {
     const { args, context, client } = call;
-    const bucket = collectionIn(args);
+    const bucket = requireCollectionName(args);
     const documents = args.documents("documents");
-    checkCount(documents.length);
+    checkStatementCount(documents.length);
     client.server.traffic.operations.insert += documents.length;
     const request = {
       bucket,
@@ -45,11 +45,11 @@ const insert: CommandRow = {
       omitsIds: true,
       isOrdered: args.flag("ordered"),
       bypassValidation: args.flag("bypassDocumentValidation"),
-      maxTimeMs: maxTimeIn(args),
-      once: statementOnce(call, 0),
+      maxTimeMs: readMaxTimeMs(args),
+      once: retryableStatementId(call, 0),
     };
-    const result = batched(call, 1, () => client.server.documents.insert(context, request));
-    const answer = ({ inserted, failed, repeated }: InsertResult): Answer => {
+    const result = batchWrites(call, 1, () => client.server.documents.insert(context, request));
+    const answer = ({ inserted, failed, repeated }: InsertResult): CommandReply => {
       const errors = failed.map(({ index, error }) => statementError(index, error));
       return writeAnswer({ n: inserted, retriedStmtIds: repeated }, errors);
     };
@@ -58,7 +58,7 @@ const insert: CommandRow = {
 };
 
 /** Returns undefined for an empty array, so that its field is omitted from the reply. */
-export function listed(values: readonly number[]): readonly number[] | undefined {
+export function omitIfEmpty(values: readonly number[]): readonly number[] | undefined {
   return values.length === 0 ? undefined : values;
 }
 
@@ -66,7 +66,7 @@ function writeAnswer(
   counts: Readonly<Record<string, BsonValue | undefined>>,
   errors: readonly BsonDocument[],
 ): BsonDocument {
-  const writeErrors = errors.length === 0 ? undefined : withinRoom(errors);
+  const writeErrors = errors.length === 0 ? undefined : limitErrInfoSize(errors);
   return documentOf({ ...counts, writeErrors });
 }
 
@@ -83,16 +83,16 @@ const updateFields = [
 ] as const;
 
 /** Reads an update specification: operators, a replacement document, or a pipeline. */
-export function updateIn(fields: Fields, name: string): BsonDocument | BsonArray {
+export function readUpdateSpec(fields: FieldReader, name: string): BsonDocument | BsonArray {
   const update = fields.value(name);
   if (isDocument(update) || isArray(update)) return update;
   if (update === undefined) return fields.missing(name);
   throw mqlError("FailedToParse", "Update argument must be either an object or an array");
 }
 
-function updateRequest(args: Call["args"], bytes: Buffer): Omit<UpdateRequest, "bucket"> {
-  const fields = new RawFields("update.updates", bytes).checkAll(updateFields);
-  const update = updateIn(fields, "u");
+function updateRequest(args: CommandCall["args"], bytes: Buffer): Omit<UpdateRequest, "bucket"> {
+  const fields = new RawFieldReader("update.updates", bytes).checkAll(updateFields);
+  const update = readUpdateSpec(fields, "u");
   const isMulti = fields.flag("multi") === true;
   return {
     filter: fields.neededDocument("q"),
@@ -104,7 +104,7 @@ function updateRequest(args: Call["args"], bytes: Buffer): Omit<UpdateRequest, "
     hint: fields.hint(),
     sort: fields.document("sort"),
     let: withConstants(args.document("let"), fields.document("c")),
-    maxTimeMs: maxTimeIn(args),
+    maxTimeMs: readMaxTimeMs(args),
     bypassValidation: args.flag("bypassDocumentValidation"),
   };
 }
@@ -123,16 +123,16 @@ export function withConstants(
   return all;
 }
 
-const update: CommandRow = {
+const update: CommandDefinition = {
   takes: ["updates", "let", timestamps, ...writeArguments],
-  operations: onCollection(documentOperations.updateMany),
+  operations: collectionOperation(documentOperations.updateMany),
   inTransaction: true,
   isRetryable: true,
   run(call) {
     const { args, context, client } = call;
-    const bucket = collectionIn(args);
+    const bucket = requireCollectionName(args);
     const statements = args.documents("updates");
-    checkCount(statements.length);
+    checkStatementCount(statements.length);
     client.server.traffic.operations.update += statements.length;
     const requests = statements.map((bytes) => updateRequest(args, bytes));
     const { documents } = client.server;
@@ -145,7 +145,7 @@ const update: CommandRow = {
       isOrdered: args.flag("ordered") !== false,
       run: (index) => {
         const request = requests[index] as Omit<UpdateRequest, "bucket">;
-        const once = statementOnce(call, index, request.isMulti ? "multi=true" : undefined);
+        const once = retryableStatementId(call, index, request.isMulti ? "multi=true" : undefined);
         return andThen(documents.update(context, { bucket, ...request, once }), (result) => {
           const { matched, modified, upsertedId, isRepeated } = result;
           if (isRepeated === true) repeated.push(index);
@@ -155,17 +155,20 @@ const update: CommandRow = {
         });
       },
     });
-    return andThen(errors, (found): Answer => {
+    return andThen(errors, (found): CommandReply => {
       const ids = upserted.length === 0 ? undefined : upserted;
-      return writeAnswer({ n, upserted: ids, nModified, retriedStmtIds: listed(repeated) }, found);
+      return writeAnswer(
+        { n, upserted: ids, nModified, retriedStmtIds: omitIfEmpty(repeated) },
+        found,
+      );
     });
   },
 };
 
 const deleteFields = ["q", "limit", "collation", "hint"] as const;
 
-function deleteRequest(args: Call["args"], bytes: Buffer): Omit<DeleteRequest, "bucket"> {
-  const fields = new RawFields("delete.deletes", bytes).checkAll(deleteFields);
+function deleteRequest(args: CommandCall["args"], bytes: Buffer): Omit<DeleteRequest, "bucket"> {
+  const fields = new RawFieldReader("delete.deletes", bytes).checkAll(deleteFields);
   const limit = fields.number("limit") ?? fields.missing("limit");
   if (limit !== 0 && limit !== 1) {
     const text = `The limit field in delete objects must be 0 or 1. Got ${limit}`;
@@ -177,20 +180,20 @@ function deleteRequest(args: Call["args"], bytes: Buffer): Omit<DeleteRequest, "
     collation: fields.document("collation"),
     hint: fields.hint(),
     let: args.document("let"),
-    maxTimeMs: maxTimeIn(args),
+    maxTimeMs: readMaxTimeMs(args),
   };
 }
 
-const remove: CommandRow = {
+const remove: CommandDefinition = {
   takes: ["deletes", "let", ...writeArguments],
-  operations: onCollection(documentOperations.deleteMany),
+  operations: collectionOperation(documentOperations.deleteMany),
   inTransaction: true,
   isRetryable: true,
   run(call) {
     const { args, context, client } = call;
-    const bucket = collectionIn(args);
+    const bucket = requireCollectionName(args);
     const statements = args.documents("deletes");
-    checkCount(statements.length);
+    checkStatementCount(statements.length);
     client.server.traffic.operations.delete += statements.length;
     const requests = statements.map((bytes) => deleteRequest(args, bytes));
     const { documents } = client.server;
@@ -201,33 +204,33 @@ const remove: CommandRow = {
       isOrdered: args.flag("ordered") !== false,
       run: (index) => {
         const request = requests[index] as Omit<DeleteRequest, "bucket">;
-        const once = statementOnce(call, index, request.isMulti ? "limit=0" : undefined);
+        const once = retryableStatementId(call, index, request.isMulti ? "limit=0" : undefined);
         return andThen(documents.delete(context, { bucket, ...request, once }), (result) => {
           n += result.deletedIds.length;
           if (result.isRepeated === true) repeated.push(index);
         });
       },
     });
-    return andThen(errors, (found): Answer => {
-      return writeAnswer({ n, retriedStmtIds: listed(repeated) }, found);
+    return andThen(errors, (found): CommandReply => {
+      return writeAnswer({ n, retriedStmtIds: omitIfEmpty(repeated) }, found);
     });
   },
 };
 
 /** Wraps a write command so that its reply has no result if the write concern is w: 0. */
-function quiet(command: CommandRow): CommandRow {
+function withoutResultForW0(command: CommandDefinition): CommandDefinition {
   return {
     ...command,
     run(call) {
       const answer = command.run(call);
       const isWanted = call.args.document("writeConcern")?.get("w") !== 0;
-      return isWanted ? answer : andThen(answer, (): Answer => new Map());
+      return isWanted ? answer : andThen(answer, (): CommandReply => new Map());
     },
   };
 }
 
-export const writeCommands: CommandRows = {
-  insert: quiet(insert),
-  update: quiet(update),
-  delete: quiet(remove),
+export const writeCommands: CommandDefinitions = {
+  insert: withoutResultForW0(insert),
+  update: withoutResultForW0(update),
+  delete: withoutResultForW0(remove),
 };

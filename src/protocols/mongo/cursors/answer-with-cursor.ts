@@ -2,21 +2,21 @@
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
-import type { Call } from "../command.ts";
-import { cursorAnswer } from "../request/answer.ts";
-import type { Answer } from "../request/answer.ts";
+import type { CommandCall } from "../command.ts";
+import { cursorReply } from "../request/answer.ts";
+import type { CommandReply } from "../request/answer.ts";
 import { sessionIdOf } from "../sessions/session-id.ts";
 import type { BatchSource } from "./batch-source.ts";
-import { readCollection } from "./read-collection.ts";
-import type { ReadCollection } from "./read-collection.ts";
+import { resolveCollection } from "./read-collection.ts";
+import type { CollectionIdentity } from "./read-collection.ts";
 
 /** The default number of documents in the first batch. */
-export const FIRST_BATCH = 101;
+export const FIRST_BATCH_SIZE = 101;
 
 export interface CursorRequest {
   readonly ns: string;
   readonly source: BatchSource;
-  /** The size of the first batch; `FIRST_BATCH` if undefined. */
+  /** The size of the first batch; `FIRST_BATCH_SIZE` if undefined. */
   readonly batchSize: number | undefined;
   /** Whether to close the cursor after the first batch. */
   readonly isSingleBatch?: boolean | undefined;
@@ -30,11 +30,14 @@ export interface CursorRequest {
   readonly others?: BsonDocument | undefined;
 }
 
-export function answerWithCursor(call: Call, request: CursorRequest): MaybePromise<Answer> {
-  const { ns, source, batchSize = FIRST_BATCH, isSingleBatch = false, others } = request;
+export function replyWithCursor(
+  call: CommandCall,
+  request: CursorRequest,
+): MaybePromise<CommandReply> {
+  const { ns, source, batchSize = FIRST_BATCH_SIZE, isSingleBatch = false, others } = request;
   let isKept = false;
-  let collection: ReadCollection | undefined;
-  const finish = (batch: Awaited<ReturnType<BatchSource["next"]>>): Answer => {
+  let collection: CollectionIdentity | undefined;
+  const finish = (batch: Awaited<ReturnType<BatchSource["next"]>>): CommandReply => {
     const { documents, resumeToken } = batch;
     let id = 0n;
     if (!isSingleBatch && !batch.isLast) {
@@ -44,14 +47,14 @@ export function answerWithCursor(call: Call, request: CursorRequest): MaybePromi
       source.close();
     }
     const { snapshotTime } = call;
-    return cursorAnswer({ ns, id, documents, isFirst: true, resumeToken, snapshotTime, others });
+    return cursorReply({ ns, id, documents, isFirst: true, resumeToken, snapshotTime, others });
   };
   try {
     const first = batchSize === 0 ? { documents: [], isLast: false } : source.next(batchSize);
     const mayStay = first instanceof Promise || !(first.isLast || isSingleBatch);
     // Transactions and snapshots keep seeing a dropped collection, so their cursors need no check.
     if (mayStay && request.bucket !== undefined && call.transaction === undefined) {
-      collection = readCollection(call.client.server.documents, call.context, request.bucket);
+      collection = resolveCollection(call.client.server.documents, call.context, request.bucket);
     }
     const answer = andThen(first, finish);
     if (answer instanceof Promise) {
@@ -67,9 +70,9 @@ export function answerWithCursor(call: Call, request: CursorRequest): MaybePromi
 }
 
 function keep(
-  { client, args, transaction, snapshotTime }: Call,
+  { client, args, transaction, snapshotTime }: CommandCall,
   request: CursorRequest,
-  collection: ReadCollection | undefined,
+  collection: CollectionIdentity | undefined,
 ): bigint {
   const { cursors } = client.server;
   const { ns, source, waitMs } = request;

@@ -11,7 +11,7 @@ const BATCH_BYTES_MAX = 16 * 1024 * 1024;
  */
 const OPEN_BATCH_BYTES = 2 * 1024 * 1024;
 
-export interface Batch {
+export interface CursorBatch {
   readonly documents: readonly Buffer[];
   /** Whether this is the last batch. */
   readonly isLast: boolean;
@@ -20,7 +20,7 @@ export interface Batch {
 }
 
 /** How long to wait for documents. */
-export interface Wait {
+export interface CursorWait {
   readonly ms: number;
   /** Resolves when the client or the server cancels the wait. */
   readonly cancelled: Promise<void>;
@@ -28,12 +28,12 @@ export interface Wait {
 
 export interface BatchSource {
   /** Returns up to `count` documents. It waits for new documents only if `wait` is given. */
-  next(count: number, wait?: Wait): MaybePromise<Batch>;
+  next(count: number, wait?: CursorWait): MaybePromise<CursorBatch>;
   close(): void;
 }
 
 /** A batch source that reads the result of a query. */
-export class FoundDocuments implements BatchSource {
+export class QueryBatchSource implements BatchSource {
   readonly #cursor: DocumentCursor;
   /** The number of documents left until the query's limit is reached. */
   #left: number;
@@ -48,7 +48,7 @@ export class FoundDocuments implements BatchSource {
     this.#left = limit === 0 ? Number.POSITIVE_INFINITY : limit;
   }
 
-  next(count: number): MaybePromise<Batch> {
+  next(count: number): MaybePromise<CursorBatch> {
     const isOpen = count === Number.POSITIVE_INFINITY && !this.#isFirst;
     const bytesMax = isOpen ? OPEN_BATCH_BYTES : BATCH_BYTES_MAX;
     this.#isFirst = false;
@@ -66,7 +66,7 @@ export class FoundDocuments implements BatchSource {
 }
 
 /** A batch source for documents that are already in memory. */
-export class ListedDocuments implements BatchSource {
+export class ArrayBatchSource implements BatchSource {
   readonly #documents: readonly Buffer[];
   #at = 0;
 
@@ -74,7 +74,7 @@ export class ListedDocuments implements BatchSource {
     this.#documents = documents;
   }
 
-  next(count: number): Batch {
+  next(count: number): CursorBatch {
     let bytes = 0;
     let end = this.#at;
     while (end < this.#documents.length && end - this.#at < count) {

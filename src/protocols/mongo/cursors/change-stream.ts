@@ -10,14 +10,14 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import { stageRules } from "../../../mql/pipeline/stage-table.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { timestampOf } from "../cluster-time.ts";
-import type { Batch, BatchSource, Wait } from "./batch-source.ts";
-import { expandedFields } from "./expanded-event.ts";
+import type { CursorBatch, BatchSource, CursorWait } from "./batch-source.ts";
+import { expandedEventFields } from "./expanded-event.ts";
 
 /** The maximum number of changes read from the feed at a time. */
 const CHANGES_MAX = 1000;
 
 /** The options that determine the content of change events. */
-export interface ShownDocuments {
+export interface ChangeEventOptions {
   /** The fullDocument option, which adds the whole document to update events. */
   readonly ofUpdates: "default" | "updateLookup" | "whenAvailable" | "required";
   /** The fullDocumentBeforeChange option. */
@@ -34,7 +34,7 @@ export interface ShownDocuments {
 export interface ChangeStreamOptions {
   readonly feed: ChangeFeed;
   readonly clock: Clock;
-  readonly shown: ShownDocuments;
+  readonly shown: ChangeEventOptions;
   /** Runs the remaining pipeline stages, whose output may exceed one batch. */
   readonly transform: (events: readonly BsonDocument[]) => Promise<BatchSource>;
 }
@@ -52,7 +52,7 @@ export class ChangeStream implements BatchSource {
     this.#options = options;
   }
 
-  async next(count: number, wait?: Wait): Promise<Batch> {
+  async next(count: number, wait?: CursorWait): Promise<CursorBatch> {
     const { clock, feed } = this.#options;
     const until = clock.monotonic() + (wait?.ms ?? 0);
     let isOver = false;
@@ -76,7 +76,7 @@ export class ChangeStream implements BatchSource {
     const taken = documents.slice(0, count);
     this.#waiting = documents.slice(count);
     const isLast = this.#isInvalid && !this.#hasMore;
-    return { documents: taken, isLast, resumeToken: this.#tokenBehind(taken) };
+    return { documents: taken, isLast, resumeToken: this.#tokenAfter(taken) };
   }
 
   close(): void {
@@ -110,22 +110,22 @@ export class ChangeStream implements BatchSource {
   }
 
   /** Returns the resume token for the position after this batch. */
-  #tokenBehind(taken: readonly Buffer[]): BsonDocument {
+  #tokenAfter(taken: readonly Buffer[]): BsonDocument {
     const last = this.#hasMore ? taken.at(-1) : undefined;
     const id = last && readDocument(last).get("_id");
-    return isDocument(id) ? id : tokenDocument(this.#options.feed.token);
+    return isDocument(id) ? id : resumeTokenDocument(this.#options.feed.token);
   }
 }
 
-export function tokenDocument(token: string): BsonDocument {
+export function resumeTokenDocument(token: string): BsonDocument {
   return documentOf({ _data: token });
 }
 
-function eventOf(change: DocumentChange, shown: ShownDocuments): BsonDocument {
+function eventOf(change: DocumentChange, shown: ChangeEventOptions): BsonDocument {
   const { kind, namespace, bucket, id, description, to } = change;
   const place = kind === "dropDatabase" ? { db: namespace } : { db: namespace, coll: bucket };
   return documentOf({
-    _id: tokenDocument(change.token),
+    _id: resumeTokenDocument(change.token),
     operationType: kind,
     clusterTime: timestampOf(change.time),
     wallTime: new BsonDate(change.time),
@@ -144,11 +144,11 @@ function eventOf(change: DocumentChange, shown: ShownDocuments): BsonDocument {
           : undefined,
       }),
     fullDocumentBeforeChange: id === undefined ? undefined : before(change, shown),
-    ...(shown.isExpanded && expandedFields(change)),
+    ...(shown.isExpanded && expandedEventFields(change)),
   });
 }
 
-function after(change: DocumentChange, { ofUpdates, hasImages }: ShownDocuments) {
+function after(change: DocumentChange, { ofUpdates, hasImages }: ChangeEventOptions) {
   const { kind, document } = change;
   if (kind === "delete") return undefined;
   if (kind === "update") {
@@ -160,7 +160,7 @@ function after(change: DocumentChange, { ofUpdates, hasImages }: ShownDocuments)
   return document === undefined ? null : readDocument(document);
 }
 
-function before(change: DocumentChange, shown: ShownDocuments): BsonValue | undefined {
+function before(change: DocumentChange, shown: ChangeEventOptions): BsonValue | undefined {
   if (shown.before === "off" || change.kind === "insert") return undefined;
   if (change.before !== undefined && shown.hasImages(change)) return readDocument(change.before);
   return missingImage(change, shown.before, {
@@ -189,7 +189,7 @@ const allowed = new Set(
 );
 
 /** Throws if a stage is unknown or is not allowed after $changeStream. */
-export function checkStages(stages: BsonArray): void {
+export function checkChangeStreamStages(stages: BsonArray): void {
   for (const stage of stages) {
     const [name = ""] = isDocument(stage) ? stage.keys() : [];
     if (allowed.has(name)) continue;

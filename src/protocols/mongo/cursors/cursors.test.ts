@@ -6,7 +6,7 @@ import { mongoCodeOf } from "../../../mql/mql-error.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import type { BatchSource } from "./batch-source.ts";
-import { FoundDocuments, ListedDocuments } from "./batch-source.ts";
+import { QueryBatchSource, ArrayBatchSource } from "./batch-source.ts";
 import { CURSOR_IDLE_MS, Cursors } from "./cursors.ts";
 
 const accountOf = (name: string): Account => {
@@ -69,20 +69,20 @@ test("Cursors closes idle cursors", async () => {
   assert.deepEqual([closed, cursors.size], [["old", "busy"], 0]);
 });
 
-test("ListedDocuments returns batches of the requested size", () => {
+test("ArrayBatchSource returns batches of the requested size", () => {
   const documents = ["a", "b", "c"].map((text) => Buffer.from(text));
-  const listed = new ListedDocuments(documents);
+  const listed = new ArrayBatchSource(documents);
   assert.deepEqual(listed.next(2), { documents: documents.slice(0, 2), isLast: false });
   assert.deepEqual(listed.next(2), { documents: documents.slice(2), isLast: true });
 });
 
-test("FoundDocuments makes later batches small unless the client names a size", async () => {
+test("QueryBatchSource makes later batches small unless the client names a size", async () => {
   const megabytes: number[] = [];
   const next = (_count: number, bytesMax: number): readonly Buffer[] => {
     megabytes.push(bytesMax / 2 ** 20);
     return [Buffer.alloc(5)];
   };
-  const found = new FoundDocuments({ isExhausted: false, next, close: () => {} });
+  const found = new QueryBatchSource({ isExhausted: false, next, close: () => {} });
   for (const count of [Infinity, Infinity, 1000]) await found.next(count);
   assert.deepEqual(megabytes, [16, 2, 16]);
 });

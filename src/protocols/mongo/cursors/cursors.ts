@@ -8,7 +8,7 @@ import type { Random } from "../../../ports/random.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { CursorRegistry } from "../../cursors/cursor-registry.ts";
 import type { BatchSource } from "./batch-source.ts";
-import type { ReadCollection } from "./read-collection.ts";
+import type { CollectionIdentity } from "./read-collection.ts";
 
 const CURSORS_MAX = 10_000;
 export const CURSOR_IDLE_MS = 600_000;
@@ -22,7 +22,7 @@ export interface CursorOptions {
   /** How long getMore waits for documents by default. If omitted, it does not wait. */
   readonly waitMs?: number | undefined;
   /** The collection being read. The cursor fails if the collection is dropped or renamed. */
-  readonly collection?: ReadCollection | undefined;
+  readonly collection?: CollectionIdentity | undefined;
   /** Whether the cursor was opened with the read concern "snapshot" outside a transaction. */
   readonly isSnapshot?: boolean;
 }

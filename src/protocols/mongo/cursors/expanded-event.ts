@@ -8,11 +8,15 @@ import type {
   DocumentChange,
   IndexRequest,
 } from "../../../engine/documents/documents-api.ts";
-import { describeIdIndex, describeIndex, describeOptions } from "../describe-definitions.ts";
+import {
+  describeIdIndex,
+  describeIndex,
+  describeCollectionOptions,
+} from "../describe-definitions.ts";
 
 const SUBTYPE_UUID = 4;
 
-export function expandedFields(change: DocumentChange): NamedValues {
+export function expandedEventFields(change: DocumentChange): NamedValues {
   const { kind, uuid, was, is, to, droppedUuid } = change;
   const collectionUUID = uuidOf(uuid);
   if (kind === "modify" && was !== undefined && is !== undefined) {
@@ -34,14 +38,14 @@ function uuidOf(bytes: Buffer | undefined): Binary | undefined {
 }
 
 function creation(options: BucketOptions): NamedValues {
-  const shown = describeOptions(options);
+  const shown = describeCollectionOptions(options);
   const hasIdIndex = !["viewOn", "clusteredIndex", "timeseries"].some((name) => shown.has(name));
   const idIndex = hasIdIndex ? describeIdIndex(options) : undefined;
   return { ...Object.fromEntries(shown), idIndex };
 }
 
 function modification(was: ChangedDefinition, is: ChangedDefinition, uuid?: Binary): NamedValues {
-  const shown = Object.fromEntries(describeOptions(was.options));
+  const shown = Object.fromEntries(describeCollectionOptions(was.options));
   const collectionOptions = documentOf({ uuid, ...shown });
   if (was.index === undefined || is.index === undefined) {
     return {

@@ -8,27 +8,27 @@ import { viewDefinitionOf } from "../../../engine/documents/view-definition.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 
-export type ReadCollection = Pick<BucketInfo, "name" | "uuid">;
+export type CollectionIdentity = Pick<BucketInfo, "name" | "uuid">;
 
 /**
  * Looks up a collection, resolving a view to its underlying collection. Returns undefined if it
  * does not exist.
  */
-export function readCollection(
+export function resolveCollection(
   documents: Documents,
   context: CallContext,
   name: string,
-): ReadCollection | undefined {
+): CollectionIdentity | undefined {
   const info = documents.findBucket(context, name);
   const view = info && viewDefinitionOf(info.options);
-  return view === undefined ? info : readCollection(documents, context, view.viewOn);
+  return view === undefined ? info : resolveCollection(documents, context, view.viewOn);
 }
 
 /** Throws QueryPlanKilled if the collection was dropped or renamed. */
-export function checkCollection(
+export function checkCollectionExists(
   documents: Documents,
   context: CallContext,
-  { name, uuid }: ReadCollection,
+  { name, uuid }: CollectionIdentity,
 ): void {
   const isIt = (info: BucketInfo | undefined): boolean => {
     return info !== undefined && !info.isRemoved && info.uuid.equals(uuid);

@@ -3,7 +3,7 @@
  * are inserted.
  */
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
-import type { Batch, BatchSource, Wait } from "./batch-source.ts";
+import type { CursorBatch, BatchSource, CursorWait } from "./batch-source.ts";
 
 export interface TailingOptions {
   readonly found: BatchSource;
@@ -16,7 +16,7 @@ export interface TailingOptions {
 /** The maximum number of changes read from the feed at a time. */
 const CHANGES_MAX = 1000;
 
-export class TailingDocuments implements BatchSource {
+export class TailableBatchSource implements BatchSource {
   readonly #options: TailingOptions;
   #hasMore = true;
 
@@ -24,7 +24,7 @@ export class TailingDocuments implements BatchSource {
     this.#options = options;
   }
 
-  async next(count: number, wait?: Wait): Promise<Batch> {
+  async next(count: number, wait?: CursorWait): Promise<CursorBatch> {
     const { found, feed } = this.#options;
     if (this.#hasMore) {
       const { documents, isLast } = await found.next(count);

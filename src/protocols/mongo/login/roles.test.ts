@@ -5,9 +5,9 @@ import type { BsonArray } from "../../../bson/types.ts";
 import { unrestrictedUserState, newUserState } from "../../../engine/auth/access.ts";
 import type { AccessState } from "../../../engine/auth/access.ts";
 import { mongoCodeOf } from "../../../mql/mql-error.ts";
-import { describeRole, rolesIn, rolesOf, withOnlyRoles } from "./roles.ts";
+import { describeRole, parseRoles, rolesOf, withOnlyRoles } from "./roles.ts";
 
-const userWith = (roles: BsonArray) => withOnlyRoles(newUserState, rolesIn(roles, "shop"));
+const userWith = (roles: BsonArray) => withOnlyRoles(newUserState, parseRoles(roles, "shop"));
 const listed = (state: AccessState) => rolesOf(state).map(describeRole);
 
 const role = (name: string, db: string) => bson({ role: name, db });
@@ -31,7 +31,7 @@ for (const roles of kept) {
   });
 }
 
-test("rolesIn() refuses roles that do not exist", () => {
+test("parseRoles() refuses roles that do not exist", () => {
   const cases: readonly (readonly [BsonArray, number])[] = [
     [["nothing"], 31],
     [["clusterMonitor"], 31],
@@ -39,7 +39,7 @@ test("rolesIn() refuses roles that do not exist", () => {
   ];
   for (const [roles, code] of cases) {
     assert.throws(
-      () => rolesIn(roles, "shop"),
+      () => parseRoles(roles, "shop"),
       (error) => mongoCodeOf(error) === code,
     );
   }

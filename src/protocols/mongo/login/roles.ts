@@ -34,10 +34,10 @@ const kinds: ReadonlyMap<string, string> = new Map([
 /** Roles that can be granted through any database, but always belong to "admin". */
 const anywhere: ReadonlySet<string> = new Set(["root", "readAnyDatabase", "readWriteAnyDatabase"]);
 
-type Rights = Pick<AccessState, "commands" | "keys" | "channels" | "namespaces">;
+type AclRules = Pick<AccessState, "commands" | "keys" | "channels" | "namespaces">;
 
 /** Parses a role without checking that it exists. A plain name refers to `database`. */
-export function roleIn(value: BsonValue, database: string): Role {
+export function parseRole(value: BsonValue, database: string): Role {
   const name = isDocument(value) ? value.get("role") : value;
   const db = isDocument(value) ? value.get("db") : database;
   if (typeof name !== "string" || typeof db !== "string") {
@@ -48,18 +48,21 @@ export function roleIn(value: BsonValue, database: string): Role {
 }
 
 /** Parses a list of roles. Throws RoleNotFound if any of them does not exist. */
-export function rolesIn(values: BsonArray, database: string): readonly Role[] {
+export function parseRoles(values: BsonArray, database: string): readonly Role[] {
   return values.map((value) => {
-    const given = roleIn(value, database);
+    const given = parseRole(value, database);
     const role = anywhere.has(given.name) ? { ...given, database: ADMIN_DATABASE } : given;
     if (roleNamesOf(role.database).includes(role.name)) return role;
-    throw mqlError("RoleNotFound", `Could not find role: ${role.name}@${textOf(role.database)}`);
+    throw mqlError(
+      "RoleNotFound",
+      `Could not find role: ${role.name}@${binaryToUtf8(role.database)}`,
+    );
   });
 }
 
 /** Returns the user's state with all of its rules replaced by `roles`. */
 export function withOnlyRoles(state: AccessState, roles: readonly Role[]): AccessState {
-  const ruled = withRoles({ ...withoutSelectors(state), ...ownRights(roles) }, []);
+  const ruled = withRoles({ ...withoutSelectors(state), ...aclRulesFor(roles) }, []);
   return withNamed(ruled, roles);
 }
 
@@ -69,7 +72,7 @@ export function withOnlyRoles(state: AccessState, roles: readonly Role[]): Acces
  */
 export function withChangedRoles(state: AccessState, roles: readonly Role[]): AccessState {
   const isRoot = roles.some(({ name }) => name === "root");
-  const wasRoot = ruledRoles(state).some(({ name }) => name === "root");
+  const wasRoot = rolesFromAclRules(state).some(({ name }) => name === "root");
   if (isRoot && wasRoot) return withNamed(state, roles);
   return isRoot || hasOnlyRoles(state) ? withOnlyRoles(state, roles) : withNamed(state, roles);
 }
@@ -79,14 +82,14 @@ function withNamed(state: AccessState, roles: readonly Role[]): AccessState {
   if (roles.length > ROLES_MAX) {
     throw mqlError("BadValue", `A user may have ${ROLES_MAX} roles: got ${roles.length}`);
   }
-  const ruled = ruledRoles(state);
+  const ruled = rolesFromAclRules(state);
   return withRoles(
     state,
     roles.filter((role) => !ruled.some((own) => isSameRole(own, role))),
   );
 }
 
-function ownRights(roles: readonly Role[]): Rights {
+function aclRulesFor(roles: readonly Role[]): AclRules {
   const { commands, keys, channels, namespaces } = unrestrictedUserState;
   if (roles.some(({ name }) => name === "root")) return { commands, keys, channels, namespaces };
   const [kind = "", ...others] = new Set(roles.map(({ name }) => name.replace("AnyDatabase", "")));
@@ -105,16 +108,16 @@ function pattern(name: string): string {
 
 /** Returns a user's roles. ACL rules count as a role only if they match it exactly. */
 export function rolesOf(state: AccessState): readonly Role[] {
-  return [...ruledRoles(state), ...(state.roles ?? [])];
+  return [...rolesFromAclRules(state), ...(state.roles ?? [])];
 }
 
 /** Returns whether rolesOf() describes everything that the user's ACL rules allow. */
 export function hasOnlyRoles(state: AccessState): boolean {
   const hasNoRules = state.commands.join(" ") === "-@all" && (state.selectors ?? []).length === 0;
-  return hasNoRules || ruledRoles(state).length > 0;
+  return hasNoRules || rolesFromAclRules(state).length > 0;
 }
 
-function ruledRoles(state: AccessState): readonly Role[] {
+function rolesFromAclRules(state: AccessState): readonly Role[] {
   if (!state.keys.some((keys) => keys.pattern === "*" && keys.read && keys.write)) return [];
   const isEverywhere = state.namespaces.includes("*");
   const own = state.commands.join(" ");
@@ -130,9 +133,9 @@ function ruledRoles(state: AccessState): readonly Role[] {
 }
 
 export function describeRole({ name, database }: Role): BsonDocument {
-  return documentOf({ role: name, db: textOf(database) });
+  return documentOf({ role: name, db: binaryToUtf8(database) });
 }
 
-export function textOf(bytes: string): string {
+export function binaryToUtf8(bytes: string): string {
   return Buffer.from(bytes, "latin1").toString("utf8");
 }

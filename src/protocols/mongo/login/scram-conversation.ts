@@ -25,7 +25,7 @@ export interface ScramOptions {
 }
 
 /** The authenticated account and the server-final message. */
-export interface Proved {
+export interface ScramResult {
   readonly account: Account;
   readonly payload: string;
 }
@@ -39,7 +39,7 @@ export class ScramConversation {
   readonly #name: string;
   readonly #nonce: string;
   /** The messages exchanged so far, which start the signed AuthMessage. */
-  readonly #said: string;
+  readonly #transcript: string;
   readonly #keys: readonly ScramKeys[];
   readonly serverFirst: string;
 
@@ -55,7 +55,7 @@ export class ScramConversation {
     this.#nonce = first.nonce + own;
     this.#keys = login.keys;
     this.serverFirst = `r=${this.#nonce},s=${login.salt},i=${SCRAM_ITERATIONS}`;
-    this.#said = `${first.bare},${this.serverFirst}`;
+    this.#transcript = `${first.bare},${this.serverFirst}`;
   }
 
   /**
@@ -75,10 +75,10 @@ export class ScramConversation {
   }
 
   /** Checks the client's last message. Rejects with AuthenticationFailed. */
-  async finish(payload: string): Promise<Proved> {
+  async finish(payload: string): Promise<ScramResult> {
     const [, said = "", nonce = "", proof = ""] =
       /^(c=[^,]+,r=([^,]+)),p=([A-Za-z0-9+/=]+)$/.exec(payload) ?? [];
-    const text = `${this.#said},${said}`;
+    const text = `${this.#transcript},${said}`;
     const account = this.#options.users.find(this.#name);
     const keys = this.#keys.find((each) => isProof(each, text, Buffer.from(proof, "base64")));
     const mayLogIn = account?.access.state.isOn === true && nonce === this.#nonce;

@@ -6,37 +6,42 @@
 import type { AccessState } from "../../../engine/auth/access.ts";
 import { usersRule } from "../../../engine/auth/roles.ts";
 import type { Role } from "../../../engine/auth/roles.ts";
-import { checkAccess, onServer, withAction } from "../access.ts";
-import type { Call, Decode } from "../command.ts";
+import { checkAccess, serverOperation, withAccessDetails } from "../access.ts";
+import type { CommandCall, OperationsOfCall } from "../command.ts";
 import { hasOnlyRoles, rolesOf } from "./roles.ts";
 
-function administers({ client }: Call, database: string): boolean {
+function administers({ client }: CommandCall, database: string): boolean {
   const { roles = [] } = client.account.access.state;
   return roles.some((role) => role.name === "userAdmin" && role.database === database);
 }
 
 /**
  * Declares a command that requires the Redis command `command` or the role userAdmin.
- * checkDatabases() and checkUser() then restrict a userAdmin further.
+ * requireUserAdminOf() and checkMayManageUser() then restrict a userAdmin further.
  */
-export function onUsers(command: string): Decode {
-  return (call) => onServer(command)(call).map((each) => withAction(each, { rules: [usersRule] }));
+export function userAdminOperation(command: string): OperationsOfCall {
+  return (call) =>
+    serverOperation(command)(call).map((each) => withAccessDetails(each, { rules: [usersRule] }));
 }
 
 /** Throws Unauthorized unless the caller administers the users of all of these databases. */
-export function checkDatabases(call: Call, places: readonly Pick<Role, "database">[]): void {
+export function requireUserAdminOf(
+  call: CommandCall,
+  places: readonly Pick<Role, "database">[],
+): void {
   if (places.every(({ database }) => administers(call, database))) return;
-  checkAccess(call, call.args.name, onServer("acl|setuser")(call));
+  checkAccess(call, call.args.name, serverOperation("acl|setuser")(call));
 }
 
 /** Returns whether all permissions of a user are roles in databases that the caller administers. */
-export function isAdministered(call: Call, state: AccessState): boolean {
+export function isManagedByCaller(call: CommandCall, state: AccessState): boolean {
   const roles = rolesOf(state);
   const isPlain = hasOnlyRoles(state) && state.series === undefined && state.channels.length === 0;
   return isPlain && roles.length > 0 && roles.every(({ database }) => administers(call, database));
 }
 
 /** Throws Unauthorized unless the caller may run `command` on this user. */
-export function checkUser(call: Call, state: AccessState, command: string): void {
-  if (!isAdministered(call, state)) checkAccess(call, call.args.name, onServer(command)(call));
+export function checkMayManageUser(call: CommandCall, state: AccessState, command: string): void {
+  if (!isManagedByCaller(call, state))
+    checkAccess(call, call.args.name, serverOperation(command)(call));
 }

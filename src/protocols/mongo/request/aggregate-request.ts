@@ -4,7 +4,7 @@ import type { BsonArray } from "../../../bson/types.ts";
 import type { AggregateRequest } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { CommandArguments } from "./arguments.ts";
-import { collectionIn } from "./names.ts";
+import { requireCollectionName } from "./names.ts";
 import { queryOptions } from "./query-options.ts";
 
 export const aggregateArguments = [
@@ -27,7 +27,7 @@ export function aggregateRequest(args: CommandArguments): AggregateRequest {
     throw mqlError("TypeMismatch", "Each element of the 'pipeline' array must be an object");
   }
   const isAboutDatabase = typeof args.value(args.name) !== "string";
-  const bucket = isAboutDatabase ? "" : collectionIn(args);
+  const bucket = isAboutDatabase ? "" : requireCollectionName(args);
   if (isAboutDatabase) checkStart(pipeline);
   const bypassValidation = args.flag("bypassDocumentValidation");
   const allowDiskUse = args.flag("allowDiskUse");

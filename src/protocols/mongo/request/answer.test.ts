@@ -4,11 +4,11 @@ import { bson } from "../../../../test/support/mongo-fixture.ts";
 import { readDocument } from "../../../bson/read.ts";
 import { Double } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { cursorAnswer, encodeAnswer, wholeNumber, withField } from "./answer.ts";
+import { cursorReply, encodeReply, bsonInteger, withField } from "./answer.ts";
 
-test("encodeAnswer() adds ok and the common fields", () => {
+test("encodeReply() adds ok and the common fields", () => {
   const more = encodeDocument(bson({ time: 5 })).subarray(4, -1);
-  const answer = readDocument(encodeAnswer(bson({ n: 1 }), more));
+  const answer = readDocument(encodeReply(bson({ n: 1 }), more));
   assert.deepEqual(
     [...answer],
     [
@@ -17,21 +17,21 @@ test("encodeAnswer() adds ok and the common fields", () => {
       ["time", 5],
     ],
   );
-  assert.equal(readDocument(encodeAnswer(bson({ ok: 0 }))).get("ok"), 0);
+  assert.equal(readDocument(encodeReply(bson({ ok: 0 }))).get("ok"), 0);
 });
 
-test("cursorAnswer() includes the documents unchanged", () => {
+test("cursorReply() includes the documents unchanged", () => {
   const document = encodeDocument(bson({ a: 1 }));
   const documents = [document, document];
-  const answer = cursorAnswer({ ns: "d.c", id: 7n, documents, isFirst: true });
+  const answer = cursorReply({ ns: "d.c", id: 7n, documents, isFirst: true });
   const { cursor, more } = Object.fromEntries(
-    readDocument(encodeAnswer(withField(answer, ["more", 1]))),
+    readDocument(encodeReply(withField(answer, ["more", 1]))),
   );
   const firstBatch = [bson({ a: 1 }), bson({ a: 1 })];
   assert.deepEqual(cursor, bson({ firstBatch, id: 7n, ns: "d.c" }));
   assert.equal(more, 1);
 });
 
-test("wholeNumber() is an int64 when it has to be", () => {
-  assert.deepEqual([wholeNumber(5), wholeNumber(2 ** 31)], [5, 2n ** 31n]);
+test("bsonInteger() is an int64 when it has to be", () => {
+  assert.deepEqual([bsonInteger(5), bsonInteger(2 ** 31)], [5, 2n ** 31n]);
 });

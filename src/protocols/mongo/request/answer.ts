@@ -7,26 +7,29 @@ import type { BsonDocument, BsonValue, Timestamp } from "../../../bson/types.ts"
 import { written } from "../../../bson/write.ts";
 import type { BsonWriter } from "../../../bson/write.ts";
 
-export type Answer = BsonDocument | ((writer: BsonWriter) => void);
+export type CommandReply = BsonDocument | ((writer: BsonWriter) => void);
 
-export const yes = new Double(1);
-export const no = new Double(0);
+export const okTrue = new Double(1);
+export const okFalse = new Double(0);
 
 /** Encodes a reply as BSON, adding `ok` and the already encoded elements in `more`. */
-export function encodeAnswer(answer: Answer, more?: Buffer): Buffer {
+export function encodeReply(answer: CommandReply, more?: Buffer): Buffer {
   return written((writer) => {
     if (typeof answer === "function") {
       answer(writer);
     } else {
       for (const [name, value] of answer) writer.field(name, value);
     }
-    if (typeof answer === "function" || !answer.has("ok")) writer.field("ok", yes);
+    if (typeof answer === "function" || !answer.has("ok")) writer.field("ok", okTrue);
     if (more !== undefined) writer.elements(more, 0, more.length);
   });
 }
 
 /** Returns the reply with one field appended. */
-export function withField(answer: Answer, [name, value]: readonly [string, BsonValue]): Answer {
+export function withField(
+  answer: CommandReply,
+  [name, value]: readonly [string, BsonValue],
+): CommandReply {
   if (typeof answer !== "function") return new Map([...answer, [name, value]]);
   return (writer) => {
     answer(writer);
@@ -39,7 +42,7 @@ export function writeDocument(writer: BsonWriter, name: string, bytes: Buffer): 
   writer.rawField(name, { bytes, type: bsonTypes.document, at: 0, end: bytes.length });
 }
 
-export interface CursorAnswer {
+export interface CursorReply {
   readonly ns: string;
   /** The cursor's id, or 0 if the cursor is exhausted. */
   readonly id: bigint;
@@ -53,7 +56,7 @@ export interface CursorAnswer {
   readonly others?: BsonDocument | undefined;
 }
 
-export function cursorAnswer(cursor: CursorAnswer): Answer {
+export function cursorReply(cursor: CursorReply): CommandReply {
   return (writer) => {
     writer.beginDocument("cursor");
     writer.beginArray(cursor.isFirst ? "firstBatch" : "nextBatch");
@@ -72,6 +75,6 @@ export function cursorAnswer(cursor: CursorAnswer): Answer {
 }
 
 /** Returns a value that encodes as an int32 if it fits, and as an int64 otherwise. */
-export function wholeNumber(value: number): number | bigint {
+export function bsonInteger(value: number): number | bigint {
   return value === (value | 0) ? value : BigInt(value);
 }

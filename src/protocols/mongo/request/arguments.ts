@@ -8,8 +8,8 @@ import { bsonTypes, nameOfType } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import type { Message } from "../wire/message.ts";
-import { Fields } from "./fields.ts";
+import type { RequestMessage } from "../wire/message.ts";
+import { FieldReader } from "./fields.ts";
 
 /**
  * Arguments of at least this size are cached after decoding, because both the permission check and
@@ -18,7 +18,7 @@ import { Fields } from "./fields.ts";
 const LARGE_BYTES = 4096;
 
 /** The generic arguments, which every command accepts. */
-const general: ReadonlySet<string> = new Set([
+const genericArguments: ReadonlySet<string> = new Set([
   "$db",
   "$readPreference",
   "$clusterTime",
@@ -39,16 +39,20 @@ const general: ReadonlySet<string> = new Set([
   "rawData",
 ]);
 
-export class CommandArguments extends Fields {
+export class CommandArguments extends FieldReader {
   /** The command's name, as the client spelled it. */
   readonly name: string;
   /** The command's database, which is a namespace of the engine. */
   readonly database: string;
   readonly #fields: ReadonlyMap<string, RawValue>;
-  readonly #sequences: Message["sequences"];
+  readonly #sequences: RequestMessage["sequences"];
   readonly #bodyBytes: number;
 
-  constructor({ body, sequences, database }: Pick<Message, "body" | "sequences" | "database">) {
+  constructor({
+    body,
+    sequences,
+    database,
+  }: Pick<RequestMessage, "body" | "sequences" | "database">) {
     const fields = new Map<string, RawValue>();
     const elements = new Elements(body);
     while (elements.next()) fields.set(elements.name, elements.keep());
@@ -85,7 +89,9 @@ export class CommandArguments extends Fields {
 
   /** The command-specific arguments, without the command's name and the generic arguments. */
   get own(): BsonDocument {
-    return new Map([...this.all].filter(([name]) => name !== this.name && !general.has(name)));
+    return new Map(
+      [...this.all].filter(([name]) => name !== this.name && !genericArguments.has(name)),
+    );
   }
 
   /** The total size of the body and the document sequences. */
@@ -105,7 +111,7 @@ export class CommandArguments extends Fields {
   /** Throws if an argument is neither generic nor in `allowed`. */
   checkArguments(allowed: readonly string[]): void {
     for (const name of this.#fields.keys()) {
-      if (name !== this.name && !general.has(name)) this.checkName(name, allowed);
+      if (name !== this.name && !genericArguments.has(name)) this.checkName(name, allowed);
     }
     for (const name of this.#sequences.keys()) this.checkName(name, allowed);
   }

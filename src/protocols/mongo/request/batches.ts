@@ -5,29 +5,36 @@
 import type { BsonDocument } from "../../../bson/types.ts";
 import { finishSteppedWrite } from "../../../engine/documents/committed-in-steps.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
-import type { Call } from "../command.ts";
+import type { CommandCall } from "../command.ts";
 import { runStatements } from "./statements.ts";
-import type { Statements } from "./statements.ts";
+import type { StatementBatch } from "./statements.ts";
 
 /** Runs the writes of a command, which has `count` statements. */
-export function batched<T>(call: Call, count: number, run: () => MaybePromise<T>): MaybePromise<T> {
+export function batchWrites<T>(
+  call: CommandCall,
+  count: number,
+  run: () => MaybePromise<T>,
+): MaybePromise<T> {
   const isAcknowledged = wantsAcknowledgement(call);
   if (count === 1 && isAcknowledged) return run();
   return call.client.server.documents.batching(call.context, { run, isAcknowledged });
 }
 
 /** Works like runStatements(), but waits for the disk only once. */
-export function runBatch(call: Call, statements: Statements): MaybePromise<BsonDocument[]> {
+export function runBatch(
+  call: CommandCall,
+  statements: StatementBatch,
+): MaybePromise<BsonDocument[]> {
   let current = 0;
   const run = (index: number): MaybePromise<void> => {
     current = index;
     return statements.run(index);
   };
-  const errors = batched(call, statements.count, () => runStatements({ ...statements, run }));
+  const errors = batchWrites(call, statements.count, () => runStatements({ ...statements, run }));
   if (!(errors instanceof Promise) || !wantsAcknowledgement(call)) return errors;
   return finishSteppedWrite(call.context, errors, () => current > 0);
 }
 
-function wantsAcknowledgement({ args }: Call): boolean {
+function wantsAcknowledgement({ args }: CommandCall): boolean {
   return args.document("writeConcern")?.get("w") !== 0;
 }

@@ -7,7 +7,7 @@ import { documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { invalidChoice, mongoCodes, mqlError } from "../../../mql/mql-error.ts";
 import type { CommandArguments } from "./arguments.ts";
-import { Fields, numberOf } from "./fields.ts";
+import { FieldReader, numberOf } from "./fields.ts";
 
 const levels: ReadonlySet<BsonValue> = new Set([
   "local",
@@ -30,7 +30,7 @@ export function checkConcerns(args: CommandArguments): void {
   }
   if (!args.has("writeConcern")) return;
   const concern = args.document("writeConcern") ?? new Map<string, BsonValue>();
-  const fields = Fields.of("WriteConcernOptions", concern);
+  const fields = FieldReader.of("WriteConcernOptions", concern);
   for (const name of concern.keys()) fields.checkName(name, writeFields);
   const nodes = numberOf(concern.get("w")) ?? 0;
   if (nodes >= 0 && nodes <= NODES_MAX) return;

@@ -5,13 +5,13 @@ import type { ErrorCode } from "../../../base/errors.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { bson } from "../../../../test/support/mongo-fixture.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { failureAnswer, withinRoom, writeError } from "./failure.ts";
-import type { FailurePlace } from "./failure.ts";
+import { errorReply, limitErrInfoSize, writeError } from "./failure.ts";
+import type { ErrorContext } from "./failure.ts";
 
 const conflict = new CronosError("CONFLICT", "changed");
 const ending = new CronosError("UNAVAILABLE", "ending");
 
-const cases: readonly (readonly [Error, FailurePlace, readonly string[] | undefined])[] = [
+const cases: readonly (readonly [Error, ErrorContext, readonly string[] | undefined])[] = [
   [conflict, {}, undefined],
   [conflict, { isInTransaction: true }, ["TransientTransactionError"]],
   [ending, { isRetryable: true }, ["RetryableWriteError"]],
@@ -22,7 +22,7 @@ const cases: readonly (readonly [Error, FailurePlace, readonly string[] | undefi
 
 for (const [error, place, labels] of cases) {
   test(`failureAnswer() of "${error.message}" in ${JSON.stringify(place)} is labelled`, () => {
-    assert.deepEqual(failureAnswer(error, place).get("errorLabels"), labels);
+    assert.deepEqual(errorReply(error, place).get("errorLabels"), labels);
   });
 }
 
@@ -35,7 +35,7 @@ test("failureAnswer() has MongoDB's number and name for every code of ours", () 
     READ_ONLY: [10107, "NotWritablePrimary"],
   };
   for (const [code, answer] of Object.entries(expected)) {
-    const found = failureAnswer(new CronosError(code as ErrorCode, "x"));
+    const found = errorReply(new CronosError(code as ErrorCode, "x"));
     assert.deepEqual([found.get("code"), found.get("codeName")], answer);
   }
 });
@@ -65,7 +65,7 @@ test("a failed validation has its reason in errInfo, up to the size limit", () =
   const text = "Plan executor error :: caused by :: Document failed validation";
   assert.equal(errors[0]?.get("errmsg"), text);
   assert.deepEqual(
-    withinRoom(errors).map((each) => each.has("errInfo")),
+    limitErrInfoSize(errors).map((each) => each.has("errInfo")),
     [true, false, false],
   );
 });

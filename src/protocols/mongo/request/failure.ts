@@ -10,7 +10,7 @@ import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { isQuotaRefusal } from "../../../engine/limits/subject.ts";
 import { codeNameOf, mongoCodeOf, mongoCodes, mqlError } from "../../../mql/mql-error.ts";
-import { no } from "./answer.ts";
+import { okFalse } from "./answer.ts";
 
 /** The MongoDB code to use for an error that does not carry one. */
 const codesOf: Readonly<Record<ErrorCode, number>> = {
@@ -40,7 +40,7 @@ const codesOf: Readonly<Record<ErrorCode, number>> = {
  * The codes for a server that is unreachable, not the primary, or shutting down, after which a
  * retry may reach another server. Some of them occur only through fail points.
  */
-const passing: ReadonlySet<number> = new Set([
+const retryableCodes: ReadonlySet<number> = new Set([
   mongoCodes.HostUnreachable,
   mongoCodes.HostNotFound,
   mongoCodes.NetworkTimeout,
@@ -57,7 +57,7 @@ const passing: ReadonlySet<number> = new Set([
 
 /** The codes after which a whole transaction can be retried. */
 const transient: ReadonlySet<number> = new Set([
-  ...passing,
+  ...retryableCodes,
   mongoCodes.WriteConflict,
   mongoCodes.NoSuchTransaction,
   mongoCodes.LockTimeout,
@@ -68,7 +68,7 @@ const transient: ReadonlySet<number> = new Set([
 
 /** The codes after which a change stream can resume. */
 const resumable: ReadonlySet<number> = new Set([
-  ...passing,
+  ...retryableCodes,
   mongoCodes.StaleShardVersion,
   mongoCodes.FailedToSatisfyReadPreference,
   mongoCodes.StaleEpoch,
@@ -80,7 +80,7 @@ const resumable: ReadonlySet<number> = new Set([
 const shownDetails = ["keyPattern", "keyValue", "errInfo", "violations"] as const;
 
 /** The properties of a failed command that determine its error labels. */
-export interface FailurePlace {
+export interface ErrorContext {
   readonly isInTransaction?: boolean | undefined;
   /** Whether the command is commitTransaction or abortTransaction, which can be retried. */
   readonly isEnd?: boolean | undefined;
@@ -90,15 +90,15 @@ export interface FailurePlace {
   readonly isRetryable?: boolean | undefined;
 }
 
-export function codeOf(error: unknown): number {
+export function toMongoCode(error: unknown): number {
   const known = toCronosError(error);
   if (isQuotaRefusal(known)) return mongoCodes.QuotaExceeded;
   return mongoCodeOf(error) ?? codesOf[known.code];
 }
 
 /** Adds the label that makes drivers resume a change stream, if the error's code is resumable. */
-export function ofChangeStream(error: unknown): CronosError {
-  const code = codeOf(error);
+export function toChangeStreamError(error: unknown): CronosError {
+  const code = toMongoCode(error);
   const known = toCronosError(error);
   if (!resumable.has(code)) return known;
   const details = { ...known.details, errorLabels: ["ResumableChangeStreamError"] };
@@ -109,25 +109,25 @@ export function ofChangeStream(error: unknown): CronosError {
  * Converts a conflict in a snapshot read to SnapshotTooOld. Such a conflict means that the snapshot
  * was lost, for example when a bucket moved.
  */
-export function ofSnapshot(error: unknown): unknown {
-  if (!isCronosError(error) || codeOf(error) !== mongoCodes.WriteConflict) return error;
+export function toSnapshotError(error: unknown): unknown {
+  if (!isCronosError(error) || toMongoCode(error) !== mongoCodes.WriteConflict) return error;
   const why = String(error.details["why"] ?? error.message);
   return mqlError("SnapshotTooOld", `Snapshot is no longer available, start a new session: ${why}`);
 }
 
 /** Returns whether an error is caused by a bug or a system failure rather than by the request. */
-export function isUnexpected(error: unknown): boolean {
+export function isInternalError(error: unknown): boolean {
   return mongoCodeOf(error) === undefined && toCronosError(error).kind === "internal";
 }
 
 /** Builds the reply for a failed command. */
-export function failureAnswer(error: unknown, place: FailurePlace = {}): BsonDocument {
-  const code = codeOf(error);
+export function errorReply(error: unknown, place: ErrorContext = {}): BsonDocument {
+  const code = toMongoCode(error);
   const { message, details } = toCronosError(error);
   const given = details["errorLabels"] as BsonValue | undefined;
-  const labels = isArray(given) ? given : (limitLabels(error, place) ?? labelsOf(code, place));
+  const labels = isArray(given) ? given : (limitLabels(error, place) ?? errorLabelsOf(code, place));
   return documentOf({
-    ok: no,
+    ok: okFalse,
     errmsg: textOf(code, message),
     code,
     codeName: codeNameOf(code),
@@ -140,9 +140,9 @@ export function failureAnswer(error: unknown, place: FailurePlace = {}): BsonDoc
  * Returns the labels for an overload or limit error after which the command must not simply be
  * resent. Returns undefined if the usual labels apply.
  */
-function limitLabels(error: unknown, place: FailurePlace): readonly string[] | undefined {
+function limitLabels(error: unknown, place: ErrorContext): readonly string[] | undefined {
   if (place.isInTransaction !== true) {
-    const isOverload = codeOf(error) === mongoCodes.IngressRequestRateLimitExceeded;
+    const isOverload = toMongoCode(error) === mongoCodes.IngressRequestRateLimitExceeded;
     const wouldRepeat = isPartlyApplied(error) && place.isRetryable !== true;
     return isOverload && wouldRepeat ? ["SystemOverloadedError"] : undefined;
   }
@@ -153,26 +153,26 @@ function limitLabels(error: unknown, place: FailurePlace): readonly string[] | u
 }
 
 /** Returns the error labels for the code of a command error or a write concern error. */
-export function labelsOf(code: number, place: FailurePlace): readonly string[] {
+export function errorLabelsOf(code: number, place: ErrorContext): readonly string[] {
   if (code === mongoCodes.ChangeStreamFatalError || code === mongoCodes.ChangeStreamHistoryLost) {
     return ["NonResumableChangeStreamError"];
   }
   if (code === mongoCodes.IngressRequestRateLimitExceeded) {
     return ["SystemOverloadedError", "RetryableError"];
   }
-  if (place.isEnd === true && passing.has(code)) {
+  if (place.isEnd === true && retryableCodes.has(code)) {
     // Drivers add the label UnknownTransactionCommitResult themselves.
     return ["RetryableWriteError"];
   }
   if (place.isInTransaction === true) {
     return transient.has(code) ? ["TransientTransactionError"] : [];
   }
-  return place.isRetryable === true && passing.has(code) ? ["RetryableWriteError"] : [];
+  return place.isRetryable === true && retryableCodes.has(code) ? ["RetryableWriteError"] : [];
 }
 
 /** Builds the entry in `writeErrors` for a failed statement. */
 export function writeError(index: number, error: unknown): BsonDocument {
-  const code = codeOf(error);
+  const code = toMongoCode(error);
   const { message } = toCronosError(error);
   return documentOf({ index, code, errmsg: textOf(code, message), ...detailsOf(error) });
 }
@@ -181,7 +181,7 @@ export function writeError(index: number, error: unknown): BsonDocument {
 const INFO_BYTES_MAX = 1024 * 1024;
 
 /** Removes `errInfo` from the remaining write errors once its total size reaches the limit. */
-export function withinRoom(errors: readonly BsonDocument[]): readonly BsonDocument[] {
+export function limitErrInfoSize(errors: readonly BsonDocument[]): readonly BsonDocument[] {
   let bytes = 0;
   return errors.map((error) => {
     const info = error.get("errInfo");

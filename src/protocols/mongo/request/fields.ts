@@ -8,7 +8,7 @@ import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts"
 import type { CronosError } from "../../../base/errors.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 
-export class Fields {
+export class FieldReader {
   /** The path that error messages put before field names, such as "find" or "update.updates". */
   readonly owner: string;
   readonly #read: (name: string) => BsonValue | undefined;
@@ -18,8 +18,8 @@ export class Fields {
     this.#read = read;
   }
 
-  static of(owner: string, document: BsonDocument): Fields {
-    return new Fields(owner, (name) => document.get(name));
+  static of(owner: string, document: BsonDocument): FieldReader {
+    return new FieldReader(owner, (name) => document.get(name));
   }
 
   value(name: string): BsonValue | undefined {

@@ -2,7 +2,7 @@
 import type { FindRequest } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { CommandArguments } from "./arguments.ts";
-import { collectionIn } from "./names.ts";
+import { requireCollectionName } from "./names.ts";
 import { queryOptions } from "./query-options.ts";
 
 export const queryArguments = ["collation", "let", "hint", "readConcern"] as const;
@@ -29,16 +29,16 @@ export const findArguments = [
 ] as const;
 
 /** Unsupported options that cannot be ignored, because they would change the result. */
-const missingOptions = ["min", "max", "returnKey", "showRecordId"] as const;
+const unsupportedOptions = ["min", "max", "returnKey", "showRecordId"] as const;
 
 export function findRequest(args: CommandArguments): FindRequest {
-  for (const name of missingOptions) {
+  for (const name of unsupportedOptions) {
     const value = args.value(name);
     if (value === undefined || value === false) continue;
     throw mqlError("CommandNotSupported", `Option '${name}' of find is not supported`);
   }
   return {
-    bucket: collectionIn(args),
+    bucket: requireCollectionName(args),
     filter: args.document("filter"),
     sort: args.document("sort"),
     projection: args.document("projection"),
@@ -52,10 +52,14 @@ export function findRequest(args: CommandArguments): FindRequest {
 
 /** Parses the arguments of count and distinct, which call their filter `query`. */
 export function countRequest(args: CommandArguments): FindRequest {
-  return { bucket: collectionIn(args), filter: args.document("query"), ...queryOptions(args) };
+  return {
+    bucket: requireCollectionName(args),
+    filter: args.document("query"),
+    ...queryOptions(args),
+  };
 }
 
 /** Returns the skip and limit arguments of the count command. */
-export function countedPart(args: CommandArguments): Pick<FindRequest, "skip" | "limit"> {
+export function countSkipAndLimit(args: CommandArguments): Pick<FindRequest, "skip" | "limit"> {
   return { skip: args.count("skip"), limit: Math.abs(args.number("limit") ?? 0) || undefined };
 }

@@ -1,7 +1,7 @@
 /** Validates the names of databases and collections. */
 import { typeName } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import type { Fields } from "./fields.ts";
+import type { FieldReader } from "./fields.ts";
 
 const DATABASE_BYTES_MAX = 63;
 const NAMESPACE_BYTES_MAX = 255;
@@ -40,8 +40,8 @@ export function splitNamespace(text: string): readonly [database: string, collec
 }
 
 /** Returns the validated collection name from the command's first field. */
-export function collectionIn(
-  args: Fields & { readonly name: string; readonly database: string },
+export function requireCollectionName(
+  args: FieldReader & { readonly name: string; readonly database: string },
 ): string {
   const name = args.value(args.name);
   if (typeof name !== "string") {

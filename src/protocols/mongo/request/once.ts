@@ -1,15 +1,15 @@
 /** Identifies the statements of retryable writes, so that each is applied only once. */
 import type { Once } from "../../../engine/documents/documents-api.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import type { Call } from "../command.ts";
+import type { CommandCall } from "../command.ts";
 
 /**
  * Returns the identity of a statement, or undefined if the write is not retryable. `multi` names
  * the option that makes the statement affect several documents, if any; such a statement cannot be
  * retryable, so this throws.
  */
-export function statementOnce(
-  { once }: Pick<Call, "once">,
+export function retryableStatementId(
+  { once }: Pick<CommandCall, "once">,
   statement: number,
   multi?: string,
 ): Once | undefined {

@@ -1,19 +1,19 @@
 /** Arguments that several commands have in common. */
 import type { BucketRequest } from "../../../engine/documents/documents-api.ts";
-import type { Fields } from "./fields.ts";
+import type { FieldReader } from "./fields.ts";
 
 /** Reads the options that all queries accept. */
-export function queryOptions(fields: Fields): Omit<BucketRequest, "bucket"> {
+export function queryOptions(fields: FieldReader): Omit<BucketRequest, "bucket"> {
   return {
     collation: fields.document("collation"),
     let: fields.document("let"),
     hint: fields.hint(),
-    maxTimeMs: maxTimeIn(fields),
+    maxTimeMs: readMaxTimeMs(fields),
   };
 }
 
 /** Returns the maxTimeMS argument, or undefined if it is absent or 0 (no limit). */
-export function maxTimeIn(fields: Fields): number | undefined {
+export function readMaxTimeMs(fields: FieldReader): number | undefined {
   const ms = fields.count("maxTimeMS");
   return ms === 0 ? undefined : ms;
 }

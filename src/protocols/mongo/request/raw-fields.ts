@@ -2,9 +2,9 @@
 import { Elements, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
-import { Fields } from "./fields.ts";
+import { FieldReader } from "./fields.ts";
 
-export class RawFields extends Fields {
+export class RawFieldReader extends FieldReader {
   readonly #fields: ReadonlyMap<string, RawValue>;
 
   constructor(owner: string, document: Buffer) {

@@ -57,15 +57,17 @@ function booleanIn(args: CommandArguments, name: string): boolean | undefined {
 
 function checkStrictly(args: CommandArguments, command: string): void {
   if (!stableCommands.has(command)) {
-    throw beyond(`Provided apiStrict:true, but the command ${args.name} is not in API Version 1`);
+    throw apiStrictError(
+      `Provided apiStrict:true, but the command ${args.name} is not in API Version 1`,
+    );
   }
   const argument = unstableArguments[command]?.find((name) => args.has(name));
   if (argument !== undefined) {
-    throw beyond(`BSON field '${argument}' is not allowed with apiStrict:true.`);
+    throw apiStrictError(`BSON field '${argument}' is not allowed with apiStrict:true.`);
   }
   if (command === "aggregate") checkStages(args.value("pipeline"));
   if (command === "createIndexes" && args.array("indexes")?.some(isTextIndex) === true) {
-    throw beyond("text indexes cannot be created with apiStrict: true");
+    throw apiStrictError("text indexes cannot be created with apiStrict: true");
   }
 }
 
@@ -73,11 +75,11 @@ function checkStages(pipeline: BsonValue | undefined): void {
   if (!isArray(pipeline)) return;
   for (const [name, argument] of pipeline.filter(isDocument).flatMap((stage) => [...stage])) {
     if (unstableStages.has(name)) {
-      throw beyond(`${name} is not allowed with 'apiStrict: true' in API Version 1`);
+      throw apiStrictError(`${name} is not allowed with 'apiStrict: true' in API Version 1`);
     }
     if (!isDocument(argument)) continue;
     if (name === "$collStats" && [...argument.keys()].some((option) => option !== "count")) {
-      throw beyond("only the 'count' option to $collStats is supported in API Version 1");
+      throw apiStrictError("only the 'count' option to $collStats is supported in API Version 1");
     }
     if (name === "$lookup" || name === "$unionWith") checkStages(argument.get("pipeline"));
     if (name === "$facet") for (const inner of argument.values()) checkStages(inner);
@@ -89,6 +91,6 @@ function isTextIndex(spec: BsonValue): boolean {
   return isDocument(key) && [...key.values()].includes("text");
 }
 
-function beyond(text: string): Error {
+function apiStrictError(text: string): Error {
   return mqlError("APIStrictError", text);
 }

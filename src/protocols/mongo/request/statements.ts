@@ -3,7 +3,7 @@ import { partlyApplied } from "../../../base/outcome.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mongoCodes, mqlError } from "../../../mql/mql-error.ts";
-import { codeOf, writeError } from "./failure.ts";
+import { toMongoCode, writeError } from "./failure.ts";
 
 /** The maximum number of statements in one command. */
 export const STATEMENTS_MAX = 100_000;
@@ -23,20 +23,20 @@ const fatal: ReadonlySet<number> = new Set([
  * command.
  */
 export function statementError(index: number, error: unknown): BsonDocument {
-  const code = codeOf(error);
+  const code = toMongoCode(error);
   // Drivers send any command again after this code, which would repeat the earlier statements.
   const invitesRetry = code === mongoCodes.IngressRequestRateLimitExceeded;
   if (fatal.has(code)) throw invitesRetry && index > 0 ? partlyApplied(error) : error;
   return writeError(index, error);
 }
 
-export function checkCount(count: number): void {
+export function checkStatementCount(count: number): void {
   if (count > 0 && count <= STATEMENTS_MAX) return;
   const text = `Write batch sizes must be between 1 and ${STATEMENTS_MAX}`;
   throw mqlError("InvalidLength", `${text}. Got ${count} operations.`);
 }
 
-export interface Statements {
+export interface StatementBatch {
   readonly count: number;
   /** Whether to stop at the first statement that fails. */
   readonly isOrdered: boolean;
@@ -48,7 +48,11 @@ export interface Statements {
  * Runs the statements and returns their errors. Returns a promise only if a statement is
  * asynchronous.
  */
-export function runStatements({ count, isOrdered, run }: Statements): MaybePromise<BsonDocument[]> {
+export function runStatements({
+  count,
+  isOrdered,
+  run,
+}: StatementBatch): MaybePromise<BsonDocument[]> {
   const errors: BsonDocument[] = [];
   const from = (start: number): MaybePromise<BsonDocument[]> => {
     for (let index = start; index < count; index++) {

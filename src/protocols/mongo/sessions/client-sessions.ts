@@ -30,7 +30,7 @@ export class ClientSessions {
     let session = this.#sessions.get(id);
     if (session === undefined) {
       session = new ClientSession(id, this.#openSession);
-      this.#makeRoom();
+      this.#evictIfFull();
     } else {
       if (now - session.lastMove < MOVE_MS) return session;
       this.#sessions.delete(id);
@@ -66,7 +66,7 @@ export class ClientSessions {
     this.endAll("");
   }
 
-  #makeRoom(): void {
+  #evictIfFull(): void {
     if (this.#sessions.size < SESSIONS_MAX) return;
     for (const [id, { isOpen, writing }] of this.#sessions) {
       if (isOpen || writing !== undefined) continue;

@@ -2,8 +2,8 @@
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 
 /** "snapshot" matches MongoDB's behaviour; see engine/documents/document-locks.ts. */
-export const mongoIsolations = ["serializable", "snapshot"] as const;
-export type MongoIsolation = (typeof mongoIsolations)[number];
+export const mongoIsolationLevels = ["serializable", "snapshot"] as const;
+export type MongoIsolation = (typeof mongoIsolationLevels)[number];
 
 /**
  * Adds advice about --mongo-isolation to a conflict on data that was only read, because MongoDB

@@ -4,7 +4,7 @@ import { Binary, documentOf, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
 import type { MongoClient } from "../client.ts";
-import type { Fields } from "../request/fields.ts";
+import type { FieldReader } from "../request/fields.ts";
 
 const UUID_BYTES = 16;
 const UUID_SUBTYPE = 4;
@@ -12,22 +12,22 @@ const UUID_SUBTYPE = 4;
 /**
  * Returns the prefix of a user's session ids, which keeps users from using each other's sessions.
  */
-export function sessionsOf({ account }: MongoClient): string {
+export function sessionIdPrefix({ account }: MongoClient): string {
   return `${account.name}\0`;
 }
 
 /** Returns the command's session id, or undefined if it has no lsid. */
-export function sessionIdOf(client: MongoClient, args: Fields): string | undefined {
+export function sessionIdOf(client: MongoClient, args: FieldReader): string | undefined {
   const lsid = args.document("lsid");
-  return lsid && sessionIdIn(client, lsid);
+  return lsid && parseSessionId(client, lsid);
 }
 
-export function sessionIdIn(client: MongoClient, lsid: BsonValue): string {
+export function parseSessionId(client: MongoClient, lsid: BsonValue): string {
   const id = isDocument(lsid) ? lsid.get("id") : undefined;
   if (!(id instanceof Binary) || id.bytes.length !== UUID_BYTES) {
     throw mqlError("TypeMismatch", "Session must be {id: a UUID}");
   }
-  return sessionsOf(client) + id.bytes.toString("latin1");
+  return sessionIdPrefix(client) + id.bytes.toString("latin1");
 }
 
 /** Converts a session id to MongoDB's format, which includes a hash of the user name. */
@@ -43,7 +43,7 @@ export function describeSession(id: string): BsonDocument {
  * Returns the command's txnNumber, which identifies a retryable write or a transaction within its
  * session.
  */
-export function transactionNumber(args: Fields): bigint {
+export function transactionNumber(args: FieldReader): bigint {
   const number = args.value("txnNumber");
   const isWhole = typeof number === "bigint" || Number.isInteger(number);
   if (isWhole && (number as bigint | number) >= 0) return BigInt(number as bigint | number);

@@ -8,7 +8,7 @@ import type { BsonValue } from "../../../bson/types.ts";
 import type { Documents } from "../../../engine/documents/documents.ts";
 import type { Session } from "../../../engine/sessions/session.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { timeOf, timestampOf } from "../cluster-time.ts";
+import { timestampToMs, timestampOf } from "../cluster-time.ts";
 import type { ClusterTime } from "../cluster-time.ts";
 import { ClientSession } from "./client-session.ts";
 
@@ -41,7 +41,7 @@ export class Snapshots {
       const text = "BSON field 'readConcern.atClusterTime' must be of the type 'timestamp'";
       throw mqlError("TypeMismatch", text);
     }
-    const at = timeOf(time);
+    const at = timestampToMs(time);
     const found = this.#snapshots.get(at);
     this.#snapshots.delete(at);
     if (found === undefined || !isKept(found)) throw this.#missing(time);
@@ -55,7 +55,7 @@ export class Snapshots {
   }
 
   #begin(documents: Documents | undefined): Snapshot {
-    this.#makeRoom();
+    this.#evict();
     // The time identifies the snapshot, so it must be unique.
     const at = Math.max(this.#time.now, this.#newest + 1);
     this.#newest = at;
@@ -67,7 +67,7 @@ export class Snapshots {
     return snapshot;
   }
 
-  #makeRoom(): void {
+  #evict(): void {
     for (const [at, snapshot] of this.#snapshots) {
       if (isKept(snapshot) && this.#snapshots.size < SNAPSHOTS_MAX) continue;
       snapshot.transaction.abort();
@@ -77,7 +77,7 @@ export class Snapshots {
 
   #missing(time: Timestamp): Error {
     const shown = `Timestamp(${time.seconds}, ${time.increment})`;
-    if (timeOf(time) > this.#time.now) {
+    if (timestampToMs(time) > this.#time.now) {
       const text = "readConcern atClusterTime value must not be greater than the current";
       const asked = `Requested clusterTime: { ts: ${shown} }`;
       return mqlError("InvalidOptions", `${text} clusterTime. ${asked}`);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { packSnappy } from "../../../base/snappy.ts";
-import { compress, compressedOpcode, decompress, wantsCompressed } from "./compression.ts";
+import { compress, compressedOpcode, decompress, shouldCompressReply } from "./compression.ts";
 
 const OP_MSG = 2013;
 const BYTES_MAX = 10_000;
@@ -30,7 +30,7 @@ test("every supported compressor is read, and zlib requests get compressed repli
   const snappy = compressedOf(1, body.length, packSnappy(body));
   for (const message of [zlib, snappy, compressedOf(0, body.length, body)]) {
     assert.deepEqual(await decompress(message, BYTES_MAX), plain);
-    assert.equal(wantsCompressed(message), message === zlib);
+    assert.equal(shouldCompressReply(message), message === zlib);
   }
 });
 

@@ -29,7 +29,7 @@ export function knownCompressors(names: readonly unknown[]): readonly string[] {
 }
 
 /** Whether the answer to a compressed message should be compressed as well. */
-export function wantsCompressed(message: Buffer): boolean {
+export function shouldCompressReply(message: Buffer): boolean {
   return message[HEADER_BYTES + PREFIX_BYTES - 1] === compressors.zlib;
 }
 

@@ -5,15 +5,15 @@
  */
 
 /** Messages up to this size need no reservation. */
-export const LARGE_BYTES = 1024 * 1024;
-export const ROOM_BYTES = 256 * 1024 * 1024;
+export const LARGE_MESSAGE_BYTES = 1024 * 1024;
+export const INPUT_BUDGET_BYTES = 256 * 1024 * 1024;
 
 interface Waiting {
   readonly bytes: number;
   readonly begin: () => void;
 }
 
-export class InputRoom {
+export class InputMemoryBudget {
   #taken = 0;
   readonly #waiting = new Set<Waiting>();
 
@@ -40,7 +40,7 @@ export class InputRoom {
    */
   #admit(): void {
     for (const waiting of this.#waiting) {
-      if (this.#taken > 0 && this.#taken + waiting.bytes > ROOM_BYTES) return;
+      if (this.#taken > 0 && this.#taken + waiting.bytes > INPUT_BUDGET_BYTES) return;
       this.#waiting.delete(waiting);
       this.#taken += waiting.bytes;
       waiting.begin();

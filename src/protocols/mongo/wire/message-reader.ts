@@ -11,7 +11,7 @@ export const HEADER_BYTES = 16;
 /** The maximum size of a message, which hello advertises. */
 export const MESSAGE_BYTES_MAX = 48_000_000;
 /** The maximum size of a message from a client that has not logged in. */
-export const STRANGER_BYTES_MAX = 64 * 1024;
+export const UNAUTHENTICATED_BYTES_MAX = 64 * 1024;
 
 export class MessageReader {
   /** The current size limit for messages. */

@@ -5,12 +5,12 @@ import { readDocument } from "../../../bson/read.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { compress, compressedOpcode, decompress } from "./compression.ts";
 import {
-  answerMessage,
+  replyMessage,
   checkSequences,
   commandNameOf,
   opcodeOf,
   readMessage,
-  SMALL_BYTES,
+  SMALL_MESSAGE_BYTES,
 } from "./message.ts";
 import { MessageReader } from "./message-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
@@ -48,7 +48,7 @@ test("readMessage() rejects truncated and duplicate sequences", () => {
 
 test("checkSequences() checks the documents of a large message in steps", () => {
   const large = Array.from({ length: 30 }, (_, _id) => {
-    return encodeDocument(bson({ _id, text: "x".repeat(SMALL_BYTES / 10) }));
+    return encodeDocument(bson({ _id, text: "x".repeat(SMALL_MESSAGE_BYTES / 10) }));
   });
   const bytes = opMsg(Buffer.concat([command, sequence("documents", large)]));
   const message = readMessage(bytes);
@@ -68,7 +68,7 @@ test("an OP_QUERY hello is answered with OP_REPLY", () => {
   const read = readMessage(message);
   assert.deepEqual([read.isOld, read.database], [true, "admin"]);
   assert.equal(commandNameOf(read.body), "isMaster");
-  const answer = answerMessage(read, encodeDocument(bson({ ok: 1 })));
+  const answer = replyMessage(read, encodeDocument(bson({ ok: 1 })));
   assert.equal(opcodeOf(answer), 1);
   assert.deepEqual(readDocument(answer, 36), bson({ ok: 1 }));
 });

@@ -22,7 +22,7 @@ const CHECKSUM_BYTES = 4;
 const AWAIT_CAPABLE = 8;
 
 /** A parsed request message. */
-export interface Message {
+export interface RequestMessage {
   readonly requestId: number;
   /** Whether the request is a legacy OP_QUERY, which is answered with OP_REPLY. */
   readonly isOld: boolean;
@@ -49,13 +49,14 @@ export function opcodeOf(message: Buffer): number {
 /**
  * Messages larger than this take several milliseconds to validate, so they are validated in steps.
  */
-export const SMALL_BYTES = 1024 * 1024;
+export const SMALL_MESSAGE_BYTES = 1024 * 1024;
 
 /**
  * Parses a complete message. Throws ProtocolError, or INVALID_ARGUMENT for malformed BSON. If the
- * message exceeds `SMALL_BYTES`, the caller must validate its sequences with checkSequences().
+ * message exceeds `SMALL_MESSAGE_BYTES`, the caller must validate its sequences with
+ * checkSequences().
  */
-export function readMessage(message: Buffer): Message {
+export function readMessage(message: Buffer): RequestMessage {
   const opcode = opcodeOf(message);
   if (opcode === opcodes.msg) return readMsg(message);
   if (opcode === opcodes.query) return readQuery(message);
@@ -63,20 +64,20 @@ export function readMessage(message: Buffer): Message {
 }
 
 /** Validates the documents in a message's sequences, and yields where the caller may pause. */
-export function* checkSequences({ sequences }: Message): Iterable<undefined> {
+export function* checkSequences({ sequences }: RequestMessage): Iterable<undefined> {
   let bytes = 0;
   for (const documents of sequences.values()) {
     for (const document of documents) {
       checkDocument(document);
       bytes += document.length;
-      if (bytes < SMALL_BYTES) continue;
+      if (bytes < SMALL_MESSAGE_BYTES) continue;
       bytes = 0;
       yield undefined;
     }
   }
 }
 
-function readMsg(message: Buffer): Message {
+function readMsg(message: Buffer): RequestMessage {
   if (message.length < HEADER_BYTES + 4) throw new ProtocolError("Message is truncated");
   const set = int32At(message, HEADER_BYTES);
   const unknown = set & REQUIRED_FLAGS & ~(flags.hasChecksum | flags.hasMore);
@@ -129,7 +130,8 @@ function readSequence(message: Buffer, at: number, end: number) {
   const documents: Buffer[] = [];
   for (let next = nameEnd + 1; next < sequenceEnd;) {
     const length = sequenceEnd - next < 4 ? 0 : int32At(message, next);
-    const isLater = message.length > SMALL_BYTES && length > 4 && next + length <= sequenceEnd;
+    const isLater =
+      message.length > SMALL_MESSAGE_BYTES && length > 4 && next + length <= sequenceEnd;
     const documentEnd = isLater ? next + length : checkDocument(message, next, sequenceEnd);
     documents.push(message.subarray(next, documentEnd));
     next = documentEnd;
@@ -137,7 +139,7 @@ function readSequence(message: Buffer, at: number, end: number) {
   return { name: message.toString("utf8", at + 4, nameEnd), documents, sequenceEnd };
 }
 
-function readQuery(message: Buffer): Message {
+function readQuery(message: Buffer): RequestMessage {
   const nameAt = HEADER_BYTES + 4;
   const nameEnd = message.indexOf(0, nameAt);
   const [, database] = /^([^.]*)\.\$cmd$/.exec(message.toString("utf8", nameAt, nameEnd)) ?? [];
@@ -157,8 +159,8 @@ function readQuery(message: Buffer): Message {
 }
 
 /** Wraps a reply document in an OP_MSG or OP_REPLY message. */
-export function answerMessage(
-  { requestId, isOld }: Pick<Message, "requestId" | "isOld">,
+export function replyMessage(
+  { requestId, isOld }: Pick<RequestMessage, "requestId" | "isOld">,
   document: Buffer,
 ): Buffer {
   const headBytes = HEADER_BYTES + (isOld ? 20 : 5);
@@ -176,7 +178,7 @@ export function answerMessage(
 }
 
 /** Sets the moreToCome flag in an OP_MSG reply. */
-export function announceMore(answer: Buffer): void {
+export function setMoreToCome(answer: Buffer): void {
   answer.writeInt32LE(flags.hasMore, HEADER_BYTES);
 }
 

@@ -11,7 +11,7 @@ import { jsonItems, jsonMembers, parseJsonPart } from "../json-parts.ts";
 /** The maximum size of a message that is decoded in one step. */
 const DECODED_BYTES_MAX = 128 * 1024;
 /** The maximum nesting depth of messages. Attributes can nest arrays and maps. */
-export const LEVELS_MAX = 32;
+export const NESTING_DEPTH_MAX = 32;
 const STEP_FIELDS = 256;
 
 /** The name in JSON, the type (a scalar in lower case, or a message), and whether it repeats. */
@@ -94,26 +94,26 @@ const messages: Readonly<Record<string, Readonly<Record<number, Field>>>> = {
 };
 
 /** A field of a message, or one item of a repeated field, still encoded. */
-export interface Part {
+export interface EncodedField {
   readonly name: string;
   readonly type: string;
   readonly bytes: Buffer;
 }
 
 /** A decoder for one OTLP encoding. Both methods throw INVALID_ARGUMENT for malformed input. */
-export interface Encoding {
+export interface OtlpEncoding {
   /** Yields the known fields of a message, and undefined where the caller may pause. */
-  partsOf(message: Part): Generator<Part | undefined, void, undefined>;
-  decode(part: Part): unknown;
+  partsOf(message: EncodedField): Generator<EncodedField | undefined, void, undefined>;
+  decode(part: EncodedField): unknown;
 }
 
-export function invalid(text: string): CronosError {
+export function invalidOtlp(text: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", text);
 }
 
-function checkSize({ name, bytes }: Part): void {
+function checkSize({ name, bytes }: EncodedField): void {
   if (bytes.length <= DECODED_BYTES_MAX) return;
-  throw invalid(`${name} has ${bytes.length} bytes: expected at most ${DECODED_BYTES_MAX}`);
+  throw invalidOtlp(`${name} has ${bytes.length} bytes: expected at most ${DECODED_BYTES_MAX}`);
 }
 
 /**
@@ -122,7 +122,7 @@ function checkSize({ name, bytes }: Part): void {
  */
 const longNumbers = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[:,[\s])-?\d{16,}(?=\s*[,}\]])/g;
 
-export const jsonEncoding: Encoding = {
+export const jsonEncoding: OtlpEncoding = {
   *partsOf({ name: what, type: message, bytes }) {
     const fields = Object.values(messages[message] ?? {});
     for (const member of jsonMembers(bytes, what)) {
@@ -138,7 +138,7 @@ export const jsonEncoding: Encoding = {
   },
   decode(part) {
     checkSize(part);
-    if (!isUtf8(part.bytes)) throw invalid(`${part.name} must be UTF-8`);
+    if (!isUtf8(part.bytes)) throw invalidOtlp(`${part.name} must be UTF-8`);
     return parseJsonPart({ bytes: part.bytes, weight: 0 }, part.name, (text) => {
       if (!/[^\d"]\d{16}/.test(text)) return text;
       return text.replaceAll(longNumbers, (found) => (found[0] === '"' ? found : `"${found}"`));
@@ -155,7 +155,7 @@ export function camelCase(name: string): string {
   return name.replaceAll(/_([a-z])/g, (_all, letter: string) => letter.toUpperCase());
 }
 
-export const protobufEncoding: Encoding = {
+export const protobufEncoding: OtlpEncoding = {
   *partsOf({ type: message, bytes }) {
     const reader = new ProtobufReader(bytes);
     for (let tag = reader.tag(), seen = 1; tag !== 0; tag = reader.tag(), seen++) {
@@ -181,7 +181,7 @@ function wireTypeOf(type: string): number {
 function valueBytes(reader: ProtobufReader, tag: number, [name, type]: Field): Buffer {
   const found = tag & 7;
   const expected = wireTypeOf(type);
-  if (found !== expected) throw invalid(`${name} has wire type ${found}: expected ${expected}`);
+  if (found !== expected) throw invalidOtlp(`${name} has wire type ${found}: expected ${expected}`);
   if (found === wireBytes) return reader.view() as Buffer;
   const start = reader.at;
   reader.skip(tag);
@@ -191,7 +191,7 @@ function valueBytes(reader: ProtobufReader, tag: number, [name, type]: Field): B
 function decodeValue(bytes: Buffer, type: string, level: number): unknown {
   switch (type) {
     case "string":
-      if (!isUtf8(bytes)) throw invalid("a string is not UTF-8");
+      if (!isUtf8(bytes)) throw invalidOtlp("a string is not UTF-8");
       return bytes.toString("utf8");
     case "bytes":
       return bytes.toString("base64");
@@ -211,7 +211,8 @@ function decodeValue(bytes: Buffer, type: string, level: number): unknown {
 }
 
 function decodeMessage(bytes: Buffer, message: string, level: number): unknown {
-  if (level > LEVELS_MAX) throw invalid(`messages are nested in more than ${LEVELS_MAX} levels`);
+  if (level > NESTING_DEPTH_MAX)
+    throw invalidOtlp(`messages are nested in more than ${NESTING_DEPTH_MAX} levels`);
   const values: Record<string, unknown> = {};
   const reader = new ProtobufReader(bytes);
   for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {

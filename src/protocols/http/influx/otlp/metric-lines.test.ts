@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DropTally } from "../drop-tally.ts";
+import { DroppedSampleCounter } from "../drop-tally.ts";
 import { jsonEncoding } from "./messages.ts";
-import { MetricLines } from "./metric-lines.ts";
+import { OtlpLineConverter } from "./metric-lines.ts";
 
-test("MetricLines drops only the points of an invalid resource or metric", () => {
+test("OtlpLineConverter drops only the points of an invalid resource or metric", () => {
   const sum = { dataPoints: [{ timeUnixNano: 1, asInt: 2 }], aggregation_temporality: 1 };
   const scopeMetrics = [{ metrics: [{ name: "m", sum }, { sum }] }];
   const resources = [{ attributes: 5 }, null].map((resource) => ({ resource, scopeMetrics }));
   const body = Buffer.from(JSON.stringify({ resourceMetrics: resources }));
-  const drops = new DropTally();
-  const lines = [...new MetricLines(jsonEncoding, drops).of(body)].filter(Boolean);
+  const drops = new DroppedSampleCounter();
+  const lines = [...new OtlpLineConverter(jsonEncoding, drops).of(body)].filter(Boolean);
   assert.deepEqual(lines, ["m,otel.temporality=delta value=2i 1"]);
   assert.equal(drops.countOf(["invalid"]), 3);
   assert.match(drops.examplesOf(["invalid"]), /resource: attributes is 5: expected an array/);

@@ -5,12 +5,12 @@
 import { isCronosError } from "../../../../base/errors.ts";
 import { KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
 import { seriesKey } from "../../../../models/series/lines/series-key.ts";
-import type { LineSteps } from "../convert-lines.ts";
-import type { DropTally } from "../drop-tally.ts";
-import { invalid } from "./messages.ts";
-import type { Encoding, Part } from "./messages.ts";
+import type { LineGenerator } from "../convert-lines.ts";
+import type { DroppedSampleCounter } from "../drop-tally.ts";
+import { invalidOtlp } from "./messages.ts";
+import type { OtlpEncoding, EncodedField } from "./messages.ts";
 import { fieldsOfPoint } from "./point-fields.ts";
-import { attributesIn, integerOf, listIn, messageOf, textOf } from "./values.ts";
+import { attributesIn, asInteger, repeatedField, asMessage, asString } from "./values.ts";
 
 /**
  * A request with more invalid data points than this is rejected, because an invalid point costs as
@@ -39,26 +39,26 @@ const headers: Readonly<Record<string, string>> = {
   Summary: "aggregationTemporality",
 };
 
-export class MetricLines {
+export class OtlpLineConverter {
   /** The number of data points dropped because their only value is NaN or infinite. */
   emptyPoints = 0;
-  readonly #encoding: Encoding;
-  readonly #drops: DropTally;
+  readonly #encoding: OtlpEncoding;
+  readonly #drops: DroppedSampleCounter;
 
-  constructor(encoding: Encoding, drops: DropTally) {
+  constructor(encoding: OtlpEncoding, drops: DroppedSampleCounter) {
     this.#encoding = encoding;
     this.#drops = drops;
   }
 
   /** Yields the lines for an encoded request. Throws INVALID_ARGUMENT. */
-  of(bytes: Buffer): LineSteps {
+  of(bytes: Buffer): LineGenerator {
     const request = { name: "Body", type: "Request", bytes };
     return this.#linesIn(request, { metric: "", tags: new Map() });
   }
 
-  *#linesIn(container: Part, outer: Context): LineSteps {
+  *#linesIn(container: EncodedField, outer: Context): LineGenerator {
     const headerName = headers[container.type];
-    let header: Part | undefined;
+    let header: EncodedField | undefined;
     // Fields may come in any order, so the container is read twice.
     for (const part of headerName === undefined ? [] : this.#encoding.partsOf(container)) {
       if (part !== undefined && part.name === headerName) header = part;
@@ -73,17 +73,17 @@ export class MetricLines {
     yield;
   }
 
-  #withHeader(outer: Context, header: Part): Context {
+  #withHeader(outer: Context, header: EncodedField): Context {
     try {
       const value = this.#encoding.decode(header);
-      if (header.name === "name") return { ...outer, metric: textOf(value, "name") };
+      if (header.name === "name") return { ...outer, metric: asString(value, "name") };
       if (header.name === "aggregationTemporality") {
         const isDelta = deltaTemporalities.includes(value);
         return isDelta ? withTags(outer, [["otel.temporality", "delta"]]) : outer;
       }
-      const message = messageOf(value, header.name);
+      const message = asMessage(value, header.name);
       const names = (header.name === "scope" ? ["name", "version"] : []).map((name) => {
-        return [`otel.scope.${name}`, textOf(message.get(name), name)] as const;
+        return [`otel.scope.${name}`, asString(message.get(name), name)] as const;
       });
       return withTags(outer, [...names, ...attributesIn(message)]);
     } catch (error) {
@@ -92,7 +92,7 @@ export class MetricLines {
     }
   }
 
-  #tryLine(part: Part, context: Context): string | undefined {
+  #tryLine(part: EncodedField, context: Context): string | undefined {
     const name = `metric ${JSON.stringify(context.metric.slice(0, 100))}`;
     let fault = context.fault ?? (context.metric === "" ? "it has no name" : undefined);
     try {
@@ -103,16 +103,16 @@ export class MetricLines {
     }
     this.#drops.add("invalid", `${name}: ${fault}`);
     if (this.#drops.countOf(["invalid"]) <= INVALID_POINTS_MAX) return undefined;
-    throw invalid(`More than ${INVALID_POINTS_MAX} data points are invalid: ${name}: ${fault}`);
+    throw invalidOtlp(`More than ${INVALID_POINTS_MAX} data points are invalid: ${name}: ${fault}`);
   }
 
-  #line(part: Part, context: Context, name: string): string | undefined {
-    const point = messageOf(this.#encoding.decode(part), "a data point");
-    const time = integerOf(point.get("timeUnixNano"), "timeUnixNano", "unsigned");
-    if (time === 0n) throw invalid("a data point has no timeUnixNano");
+  #line(part: EncodedField, context: Context, name: string): string | undefined {
+    const point = asMessage(this.#encoding.decode(part), "a data point");
+    const time = asInteger(point.get("timeUnixNano"), "timeUnixNano", "unsigned");
+    if (time === 0n) throw invalidOtlp("a data point has no timeUnixNano");
     const key = seriesKey(context.metric, [...withTags(context, attributesIn(point)).tags]);
     const all = fieldsOfPoint(point, part.type);
-    const { length: exemplars } = listIn(point, "exemplars");
+    const { length: exemplars } = repeatedField(point, "exemplars");
     this.#drops.add("exemplar", `exemplars of ${name} are not stored`, exemplars);
     const fields = all.flatMap(([field, value]) => {
       if (typeof value === "string" || Number.isFinite(value)) return `${field}=${value}`;
@@ -140,7 +140,7 @@ function withTags(context: Context, added: readonly (readonly [string, string])[
       const before: string | undefined = tags.get(key);
       tags.set(key, value);
       length += key.length + value.length;
-      if (length > KEY_BYTES_MAX) throw invalid(`attributes exceed ${KEY_BYTES_MAX} bytes`);
+      if (length > KEY_BYTES_MAX) throw invalidOtlp(`attributes exceed ${KEY_BYTES_MAX} bytes`);
       key = `outer.${key}`;
       value = before === value ? undefined : before;
     }

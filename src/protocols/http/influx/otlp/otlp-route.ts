@@ -2,13 +2,13 @@
 import { isCronosError } from "../../../../base/errors.ts";
 import { plainBytes } from "../../../../base/plain-text.ts";
 import { bytesField, varintField } from "../../../../base/protobuf.ts";
-import { convertLines } from "../convert-lines.ts";
-import { DropTally } from "../drop-tally.ts";
-import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "../influx-route.ts";
-import { storeCreating, storeLines } from "../store-lines.ts";
-import { unpacked } from "../write-routes.ts";
+import { collectLines } from "../convert-lines.ts";
+import { DroppedSampleCounter } from "../drop-tally.ts";
+import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "../influx-route.ts";
+import { storeLinesCreatingDatabase, storeLines } from "../store-lines.ts";
+import { decompressBody } from "../write-routes.ts";
 import { jsonEncoding, protobufEncoding } from "./messages.ts";
-import { MetricLines } from "./metric-lines.ts";
+import { OtlpLineConverter } from "./metric-lines.ts";
 
 /**
  * The database used if the request names none. Exporters are usually configured with only a host
@@ -28,7 +28,7 @@ const failures = [
 interface Export {
   readonly database: string;
   readonly isJson: boolean;
-  readonly drops: DropTally;
+  readonly drops: DroppedSampleCounter;
 }
 
 export const otlpRoute: InfluxRoute = {
@@ -39,7 +39,7 @@ export const otlpRoute: InfluxRoute = {
     const { query, headers } = request;
     const database = query.get("db") ?? String(headers["x-cronosdb-database"] ?? defaultDatabase);
     const isJson = /^application\/json\b/i.test(String(headers["content-type"]));
-    const sent = { database, isJson, drops: new DropTally() };
+    const sent = { database, isJson, drops: new DroppedSampleCounter() };
     try {
       return await exportMetrics(request, backend, sent);
     } catch (error) {
@@ -57,19 +57,19 @@ async function exportMetrics(
   request: InfluxRequest,
   backend: InfluxBackend,
   sent: Export,
-): Promise<InfluxAnswer> {
+): Promise<InfluxResponse> {
   const { database, isJson, drops } = sent;
   const type = String(request.headers["content-type"] ?? "none");
   if (!isJson && !/^application\/(?:x-)?protobuf\b/i.test(type)) {
     const expected = "Content-Type must be application/x-protobuf or application/json";
     return failure(415, `${expected}: got ${type}`, { ...sent, isJson: true });
   }
-  const body = await unpacked(request);
+  const body = await decompressBody(request);
   if (!Buffer.isBuffer(body)) return failure(body.status, body.error ?? "", sent);
-  const metrics = new MetricLines(isJson ? jsonEncoding : protobufEncoding, drops);
-  const lines = await convertLines(metrics.of(isJson ? plainBytes(body) : body), request.signal);
+  const metrics = new OtlpLineConverter(isJson ? jsonEncoding : protobufEncoding, drops);
+  const lines = await collectLines(metrics.of(isJson ? plainBytes(body) : body), request.signal);
   const wanted = { database, policy: request.query.get("rp") ?? "", lines, isUnordered: true };
-  const store = database === defaultDatabase ? storeCreating : storeLines;
+  const store = database === defaultDatabase ? storeLinesCreatingDatabase : storeLines;
   drops.addOutcome(await store(wanted, request, backend));
   const rejected = drops.countOf(["invalid", "refused"]) + metrics.emptyPoints;
   // Without rejected points, the message is a warning.
@@ -84,7 +84,7 @@ async function exportMetrics(
 }
 
 /** Records the failure, and returns a google.rpc.Status in the encoding of the request. */
-function failure(status: number, message: string, { isJson, drops }: Export): InfluxAnswer {
+function failure(status: number, message: string, { isJson, drops }: Export): InfluxResponse {
   drops.fail(message);
   const [, , code] = failures.find(([, known]) => known === status) ?? failures[0];
   if (isJson) return { status, body: { code, message } };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fieldsOfPoint } from "./point-fields.ts";
-import { messageOf } from "./values.ts";
+import { asMessage } from "./values.ts";
 
 test("fieldsOfPoint() names what is wrong with a data point", () => {
   const cases = [
@@ -12,6 +12,6 @@ test("fieldsOfPoint() names what is wrong with a data point", () => {
     ["NumberPoint", { asDouble: "" }, /asDouble is : expected a number/],
   ] as const;
   for (const [type, point, expected] of cases) {
-    assert.throws(() => fieldsOfPoint(messageOf(point, "point"), type), expected);
+    assert.throws(() => fieldsOfPoint(asMessage(point, "point"), type), expected);
   }
 });

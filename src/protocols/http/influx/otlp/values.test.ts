@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { attributesIn, messageOf } from "./values.ts";
+import { attributesIn, asMessage } from "./values.ts";
 
 test("attributesIn() returns every kind of value as text", () => {
   const cases = [
@@ -12,7 +12,7 @@ test("attributesIn() returns every kind of value as text", () => {
     [{}, ""],
   ] as const;
   for (const [value, text] of cases) {
-    const message = messageOf({ attributes: [{ key: "a", value }] }, "point");
+    const message = asMessage({ attributes: [{ key: "a", value }] }, "point");
     assert.deepEqual(attributesIn(message), [["a", text]]);
   }
 });

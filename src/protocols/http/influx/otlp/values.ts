@@ -2,17 +2,17 @@
  * Checks the values of decoded messages. In JSON, numbers may be strings, and a missing field or
  * null is the default. All functions throw INVALID_ARGUMENT.
  */
-import { camelCase, invalid, LEVELS_MAX } from "./messages.ts";
+import { camelCase, invalidOtlp, NESTING_DEPTH_MAX } from "./messages.ts";
 
 /** The fields of a message, by their names in camel case. */
-export type Message = ReadonlyMap<string, unknown>;
+export type OtlpMessage = ReadonlyMap<string, unknown>;
 
 function unexpected(name: string, value: unknown, expected: string): Error {
   const shown = typeof value === "object" ? "an object or array" : String(value).slice(0, 100);
-  return invalid(`${name} is ${shown}: expected ${expected}`);
+  return invalidOtlp(`${name} is ${shown}: expected ${expected}`);
 }
 
-export function messageOf(value: unknown, name: string): Message {
+export function asMessage(value: unknown, name: string): OtlpMessage {
   const given = value ?? {};
   if (typeof given !== "object" || Array.isArray(given)) throw unexpected(name, given, "an object");
   const fields = new Map<string, unknown>();
@@ -22,26 +22,26 @@ export function messageOf(value: unknown, name: string): Message {
   return fields;
 }
 
-export function listIn(message: Message, name: string): readonly unknown[] {
+export function repeatedField(message: OtlpMessage, name: string): readonly unknown[] {
   const value = message.get(name) ?? [];
   if (!Array.isArray(value)) throw unexpected(name, value, "an array");
   return value;
 }
 
-export function textOf(value: unknown, name: string): string {
+export function asString(value: unknown, name: string): string {
   const text = value ?? "";
   if (typeof text !== "string") throw unexpected(name, value, "a string");
   return text;
 }
 
-export function doubleOf(value: unknown, name: string): number {
+export function asDouble(value: unknown, name: string): number {
   if (typeof value === "number" || value === undefined) return value ?? 0;
   const isText = typeof value === "string" && /^(?:NaN$|-?Infinity$|-?\d)/.test(value);
   if (isText && (value === "NaN" || !Number.isNaN(Number(value)))) return Number(value);
   throw unexpected(name, value, "a number");
 }
 
-export function integerOf(value: unknown, name: string, sign: "signed" | "unsigned"): bigint {
+export function asInteger(value: unknown, name: string, sign: "signed" | "unsigned"): bigint {
   const given = value ?? 0n;
   const isWhole =
     typeof given === "bigint" ||
@@ -54,9 +54,9 @@ export function integerOf(value: unknown, name: string, sign: "signed" | "unsign
 }
 
 /** Returns a message's attributes as pairs of strings. Arrays and maps are encoded as JSON. */
-export function attributesIn(message: Message): (readonly [string, string])[] {
-  return pairsOf(listIn(message, "attributes"), 0).map(([key, value]) => {
-    if (key === "") throw invalid("an attribute has no key");
+export function attributesIn(message: OtlpMessage): (readonly [string, string])[] {
+  return pairsOf(repeatedField(message, "attributes"), 0).map(([key, value]) => {
+    if (key === "") throw invalidOtlp("an attribute has no key");
     return [key, value.text ?? value.json];
   });
 }
@@ -69,26 +69,27 @@ interface AnyValue {
 
 function pairsOf(list: readonly unknown[], level: number): (readonly [string, AnyValue])[] {
   return list.map((each) => {
-    const pair = messageOf(each, "an attribute");
-    return [textOf(pair.get("key"), "key"), anyValueOf(pair.get("value"), level)];
+    const pair = asMessage(each, "an attribute");
+    return [asString(pair.get("key"), "key"), anyValueOf(pair.get("value"), level)];
   });
 }
 
 function anyValueOf(given: unknown, level: number): AnyValue {
-  if (level > LEVELS_MAX) throw invalid(`an attribute has more than ${LEVELS_MAX} levels`);
-  for (const [kind, value] of messageOf(given, "value")) {
-    const items = (): readonly unknown[] => listIn(messageOf(value, kind), "values");
+  if (level > NESTING_DEPTH_MAX)
+    throw invalidOtlp(`an attribute has more than ${NESTING_DEPTH_MAX} levels`);
+  for (const [kind, value] of asMessage(given, "value")) {
+    const items = (): readonly unknown[] => repeatedField(asMessage(value, kind), "values");
     switch (kind) {
       case "stringValue":
       case "bytesValue":
-        return { json: JSON.stringify(textOf(value, kind)), text: textOf(value, kind) };
+        return { json: JSON.stringify(asString(value, kind)), text: asString(value, kind) };
       case "boolValue":
         if (typeof value !== "boolean") throw unexpected(kind, value, "true or false");
         return { json: String(value) };
       case "intValue":
-        return { json: String(integerOf(value, kind, "signed")) };
+        return { json: String(asInteger(value, kind, "signed")) };
       case "doubleValue":
-        return { json: String(doubleOf(value, kind)) };
+        return { json: String(asDouble(value, kind)) };
       case "arrayValue":
         return {
           json: `[${items()

@@ -25,14 +25,14 @@ export interface TimeSeries {
 }
 
 /** A label matcher. `type` selects the operator: 0 is =, 1 is !=, 2 is =~ and 3 is !~. */
-export interface Matcher extends Label {
+export interface LabelMatcher extends Label {
   readonly type: number;
 }
 
-export interface Query {
+export interface RemoteReadQuery {
   readonly from: number;
   readonly to: number;
-  readonly matchers: readonly Matcher[];
+  readonly matchers: readonly LabelMatcher[];
 }
 
 const one = (type: string, id: number): object => ({ type, id });
@@ -58,10 +58,14 @@ function typeOf(name: string): protobuf.Type {
   return loaded.lookupType(name);
 }
 
-export const timeSeries = codecOf<TimeSeries>("TimeSeries");
-export const writeRequest = codecOf<{ readonly timeseries: readonly TimeSeries[] }>("WriteRequest");
-export const readRequest = codecOf<{ readonly queries: readonly Query[] }>("ReadRequest");
-export const readResponse = codecOf<{
+export const timeSeriesCodec = codecOf<TimeSeries>("TimeSeries");
+export const writeRequestCodec = codecOf<{ readonly timeseries: readonly TimeSeries[] }>(
+  "WriteRequest",
+);
+export const readRequestCodec = codecOf<{ readonly queries: readonly RemoteReadQuery[] }>(
+  "ReadRequest",
+);
+export const readResponseCodec = codecOf<{
   readonly results: readonly { readonly timeseries: readonly TimeSeries[] }[];
 }>("ReadResponse");
 

@@ -3,7 +3,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../../../test/support/influx-server.ts";
 import { bytesField } from "../../../../base/protobuf.ts";
-import { readRequest, readResponse, timeSeries, writeRequest } from "./messages.ts";
+import {
+  readRequestCodec,
+  readResponseCodec,
+  timeSeriesCodec,
+  writeRequestCodec,
+} from "./messages.ts";
 import { packSnappy, unpackSnappy } from "../../../../base/snappy.ts";
 import { staleSample } from "./stale-marker.ts";
 
@@ -16,7 +21,7 @@ test("Prometheus samples are stored as in 1.x and can be read back", async () =>
   const { server, post } = await influxServer();
   const samples = [1, NaN, 0.5].map((value, at) => ({ value, timestamp: 1000 * (at + 1) }));
   const nameless = { labels: [{ name: "x", value: "" }], samples: samples.slice(0, 1) };
-  const request = writeRequest.encode({ timeseries: [{ labels: up, samples }, nameless] });
+  const request = writeRequestCodec.encode({ timeseries: [{ labels: up, samples }, nameless] });
   const write = "/api/v1/prom/write?db=db";
   const sent = { "content-encoding": "snappy", "content-type": "application/x-protobuf" };
   assert.equal(await post(write, packSnappy(request), sent), "204 ");
@@ -25,14 +30,14 @@ test("Prometheus samples are stored as in 1.x and can be read back", async () =>
   assert.match(await post("/query?db=db&q=SHOW%20SERIES", ""), /\["prom_metric_not_specified"\]/);
 
   const matchers = [{ type: 0, name: "__name__", value: "up" }];
-  const query = readRequest.encode({ queries: [{ from: 0, to: 2000, matchers }] });
+  const query = readRequestCodec.encode({ queries: [{ from: 0, to: 2000, matchers }] });
   const read = await server.inject({
     method: "POST",
     url: "/api/v1/prom/read?db=db",
     body: packSnappy(query),
   });
   const timeseries = [{ labels: up, samples: samples.slice(0, 1) }];
-  const answer = readResponse.decode(unpackSnappy(read.rawPayload, 1000) ?? Buffer.alloc(0));
+  const answer = readResponseCodec.decode(unpackSnappy(read.rawPayload, 1000) ?? Buffer.alloc(0));
   assert.deepEqual(answer, { results: [{ timeseries }] });
   await server.close();
 });
@@ -70,10 +75,10 @@ test("remote write 2.0 stores samples and reports how many", async () => {
 test("staleness markers are stored and read back unchanged", async () => {
   const { server, post } = await influxServer();
   const sample = (value: number, timestamp: number): Buffer => {
-    return timeSeries.encode({ labels: [], samples: [{ value, timestamp }] });
+    return timeSeriesCodec.encode({ labels: [], samples: [{ value, timestamp }] });
   };
   const series = (...samples: Buffer[]): Buffer => {
-    const labels = timeSeries.encode({ labels: up, samples: [] });
+    const labels = timeSeriesCodec.encode({ labels: up, samples: [] });
     return bytesField(1, Buffer.concat([labels, ...samples]));
   };
   const written = series(sample(1, 1000), staleSample(2000), sample(NaN, 3000), sample(2, 4000));
@@ -81,7 +86,7 @@ test("staleness markers are stored and read back unchanged", async () => {
   const rows = await post("/query?db=db&epoch=ms&q=SELECT%20value,stale%20FROM%20up", "");
   assert.match(rows, /"values":\[\[1000,1,null\],\[2000,null,true\],\[4000,2,null\]\]/);
   const matchers = [{ type: 0, name: "__name__", value: "up" }];
-  const query = readRequest.encode({ queries: [{ from: 0, to: 9000, matchers }] });
+  const query = readRequestCodec.encode({ queries: [{ from: 0, to: 9000, matchers }] });
   const url = "/api/v1/prom/read?db=db";
   const { rawPayload } = await server.inject({ method: "POST", url, body: packSnappy(query) });
   const read = series(sample(1, 1000), staleSample(2000), sample(2, 4000));
@@ -94,13 +99,13 @@ test("malformed Prometheus requests are rejected", async () => {
   const samples = [{ value: 1, timestamp: 1 }];
   const long = { labels: [{ name: "a", value: "x".repeat(1_000_000) }], samples };
   const query = { from: 0, to: 0, matchers: [] };
-  const one = packSnappy(readRequest.encode({ queries: [query] }));
-  const two = packSnappy(readRequest.encode({ queries: [query, query] }));
+  const one = packSnappy(readRequestCodec.encode({ queries: [query] }));
+  const two = packSnappy(readRequestCodec.encode({ queries: [query, query] }));
   const cases: readonly (readonly [string, Buffer, string])[] = [
     ["write", Buffer.alloc(0), "database is required"],
     ["write?db=db", Buffer.from("zzzz"), "snappy: corrupt input"],
     ["write?db=db", packSnappy(Buffer.from([0x0a, 5])), "it ends inside a field"],
-    ["write?db=db", packSnappy(writeRequest.encode({ timeseries: [long] })), "too long"],
+    ["write?db=db", packSnappy(writeRequestCodec.encode({ timeseries: [long] })), "too long"],
     ["write?db=none", packSnappy(Buffer.alloc(0)), "database not found"],
     ["read?db=none", one, "database not found"],
     ["read?db=db", two, "one query at a time"],
@@ -124,17 +129,17 @@ test("any label is stored, read, copied and deleted", async () => {
       { name: `z${text}`, value: text },
     ];
     const timeseries = [{ labels, samples: [{ value: 1, timestamp: 1 }] }];
-    const body = packSnappy(writeRequest.encode({ timeseries }));
+    const body = packSnappy(writeRequestCodec.encode({ timeseries }));
     assert.equal(await post("/api/v1/prom/write?db=db", body), "204 ");
     const names = { m: { identifier: text }, tag: { identifier: `z${text}` }, text };
     assert.match(await ask("SELECT * INTO copy FROM $m GROUP BY *", names), /Z",1\]\]/);
     assert.match(await ask("SELECT count(value) FROM copy WHERE $tag = $text", names), /Z",1\]\]/);
     const matchers = labels.map((label) => ({ ...label, type: 0 }));
     matchers.push({ type: 2, name: `z${text}`, value: ".+" });
-    const query = packSnappy(readRequest.encode({ queries: [{ from: 0, to: 2, matchers }] }));
+    const query = packSnappy(readRequestCodec.encode({ queries: [{ from: 0, to: 2, matchers }] }));
     const url = "/api/v1/prom/read?db=db";
     const read = await server.inject({ method: "POST", url, body: query });
-    const answer = readResponse.decode(unpackSnappy(read.rawPayload, 1000) ?? Buffer.alloc(0));
+    const answer = readResponseCodec.decode(unpackSnappy(read.rawPayload, 1000) ?? Buffer.alloc(0));
     assert.deepEqual(answer, { results: [{ timeseries }] });
     await ask("DELETE WHERE $tag = $text", names);
     assert.doesNotMatch(await ask("SHOW SERIES"), /series/);
@@ -147,12 +152,15 @@ test("an invalid series does not affect the others, and every loss is reported",
   const series = (name: string, value: number, ...more: Buffer[]): Buffer => {
     const labels = [...up, { name, value: "x" }];
     const samples = [{ value, timestamp: 1 }];
-    return bytesField(1, Buffer.concat([timeSeries.encode({ labels, samples }), ...more]));
+    return bytesField(1, Buffer.concat([timeSeriesCodec.encode({ labels, samples }), ...more]));
   };
   const foreign = bytesField(1, Buffer.concat([bytesField(1, "k"), bytesField(2, Buffer.of(255))]));
   const body = Buffer.concat([
     ...["", "job", "time"].map((name) => series(name, 1)),
-    bytesField(1, timeSeries.encode({ labels: up, samples: [{ value: 1, timestamp: 2 ** 53 }] })),
+    bytesField(
+      1,
+      timeSeriesCodec.encode({ labels: up, samples: [{ value: 1, timestamp: 2 ** 53 }] }),
+    ),
     series("foreign", 1, foreign),
     series("infinite", Infinity),
     series("extras", 1, bytesField(3, ""), bytesField(4, "")),
@@ -160,7 +168,7 @@ test("an invalid series does not affect the others, and every loss is reported",
   assert.match(await post("/api/v1/prom/write?db=db", packSnappy(body)), /^400 .* dropped=5"/);
   assert.match(await post("/query?db=db&q=SELECT+count(value)+FROM+up", ""), /Z",2\]\]/);
   const matchers = [{ type: 0, name: "time", value: "x" }];
-  const query = packSnappy(readRequest.encode({ queries: [{ from: 0, to: 2, matchers }] }));
+  const query = packSnappy(readRequestCodec.encode({ queries: [{ from: 0, to: 2, matchers }] }));
   const read = await server.inject({ method: "POST", url: "/api/v1/prom/read?db=db", body: query });
   assert.deepEqual(unpackSnappy(read.rawPayload, 1000), bytesField(1, series("time", 1)));
   assert.match(await post("/api/v1/prom/write?db=none", packSnappy(body)), /^404/);

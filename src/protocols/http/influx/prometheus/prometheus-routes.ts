@@ -1,22 +1,22 @@
 /** Implements Prometheus remote write and remote read, at the same paths as InfluxDB 1.x. */
 import { CronosError } from "../../../../base/errors.ts";
 import { parseQuery } from "../../../../influxql/parse.ts";
-import type { InfluxAnswer, InfluxBackend, InfluxRequest, InfluxRoute } from "../influx-route.ts";
+import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "../influx-route.ts";
 import { influxError } from "../influx-route.ts";
-import { convertLines, eachInTurns } from "../convert-lines.ts";
-import { DropTally } from "../drop-tally.ts";
+import { collectLines, forEachTimeSliced } from "../convert-lines.ts";
+import { DroppedSampleCounter } from "../drop-tally.ts";
 import { storeLines } from "../store-lines.ts";
-import { writeError } from "../write-routes.ts";
-import { responseOf, selectsOf } from "./remote-read.ts";
-import type { ReadSelect } from "./remote-read.ts";
-import { linesOfSamples, version2Marks } from "./remote-write.ts";
+import { writeErrorResponse } from "../write-routes.ts";
+import { encodeReadResponse, translateReadRequest } from "./remote-read.ts";
+import type { TranslatedQuery } from "./remote-read.ts";
+import { samplesToLineProtocol, detectVersion2 } from "./remote-write.ts";
 import { packSnappy, unpackSnappy } from "../../../../base/snappy.ts";
 
 const PIECE_ROWS = 1000;
 /** The maximum decompressed size of a write request. vmagent sends up to 8 MiB, Prometheus less. */
-const WRITTEN_BYTES_MAX = 10_000_000;
+const WRITE_REQUEST_BYTES_MAX = 10_000_000;
 /** The maximum decompressed size of a read request. */
-const ASKED_BYTES_MAX = 1_000_000;
+const READ_REQUEST_BYTES_MAX = 1_000_000;
 
 const write: InfluxRoute = {
   methods: ["POST"],
@@ -24,14 +24,14 @@ const write: InfluxRoute = {
   counts: "writes",
   async handle(request, backend) {
     const database = request.query.get("db") ?? "";
-    const drops = new DropTally();
+    const drops = new DroppedSampleCounter();
     try {
       const outcome = await writeSamples(request, backend, drops);
       if (outcome.headers === undefined) drops.fail(outcome.error);
       return outcome;
     } catch (error) {
       drops.fail(error);
-      return writeError(error, database);
+      return writeErrorResponse(error, database);
     } finally {
       drops.report(backend, { protocol: "prometheus", database });
     }
@@ -48,8 +48,8 @@ const refusals = ["invalid", "refused", "native_histogram"] as const;
 async function writeSamples(
   request: InfluxRequest,
   backend: InfluxBackend,
-  drops: DropTally,
-): Promise<InfluxAnswer> {
+  drops: DroppedSampleCounter,
+): Promise<InfluxResponse> {
   const { query, headers, body, signal } = request;
   const database = query.get("db") ?? "";
   if (database === "") return influxError(400, "database is required");
@@ -59,13 +59,13 @@ async function writeSamples(
   }
   const version = versionOf(String(headers["content-type"] ?? ""));
   if (version === undefined) return influxError(415, unknownMessage);
-  const message = unpacked(body, WRITTEN_BYTES_MAX);
+  const message = decompress(body, WRITE_REQUEST_BYTES_MAX);
   // A version 2 body looks empty when read as version 1, so its samples would be acknowledged and
   // lost.
   const marks: true[] = [];
-  if (version === 1) await eachInTurns(version2Marks(message), (mark) => marks.push(mark));
+  if (version === 1) await forEachTimeSliced(detectVersion2(message), (mark) => marks.push(mark));
   if (marks.length > 0) return influxError(415, unnamedVersion2);
-  const lines = await convertLines(linesOfSamples(message, version, drops), signal);
+  const lines = await collectLines(samplesToLineProtocol(message, version, drops), signal);
   const target = { database, policy: query.get("rp") ?? "", precision: "ms", lines };
   const outcome = await storeLines({ ...target, isUnordered: true }, request, backend);
   drops.addOutcome(outcome);
@@ -107,12 +107,14 @@ const read: InfluxRoute = {
   counts: "queries",
   async handle(request, backend) {
     if ((request.query.get("db") ?? "") === "") return influxError(400, "database is required");
-    const [select, ...others] = selectsOf(unpacked(request.body, ASKED_BYTES_MAX));
+    const [select, ...others] = translateReadRequest(
+      decompress(request.body, READ_REQUEST_BYTES_MAX),
+    );
     if (select === undefined || others.length > 0) {
       const limit = "currently only supports one query at a time";
       return influxError(400, `Prometheus read endpoint ${limit}`);
     }
-    const body = packSnappy(await answer(select, request, backend));
+    const body = packSnappy(await runSelect(select, request, backend));
     const headers = { "content-type": "application/x-protobuf", "content-encoding": "snappy" };
     return { status: 200, headers, body };
   },
@@ -121,15 +123,15 @@ const read: InfluxRoute = {
 export const prometheusRoutes: readonly InfluxRoute[] = [write, read];
 
 /** Decompresses a Snappy body. Throws INVALID_ARGUMENT. */
-function unpacked(body: Buffer, bytesMax: number): Buffer {
+function decompress(body: Buffer, bytesMax: number): Buffer {
   const message = unpackSnappy(body, bytesMax);
   if (message !== undefined) return message;
   const text = `snappy: corrupt input, or more than ${bytesMax} bytes`;
   throw new CronosError("INVALID_ARGUMENT", text);
 }
 
-function answer(
-  { text, parameters }: ReadSelect,
+function runSelect(
+  { text, parameters }: TranslatedQuery,
   { caller, client, query, signal }: InfluxRequest,
   { access, queries }: InfluxBackend,
 ): Promise<Buffer> {
@@ -139,5 +141,5 @@ function answer(
   const policy = query.get("rp") ?? "";
   const asked = { database, policy, isReadOnly: true, chunkRows: PIECE_ROWS, signal };
   const asker = access.askerOf(caller, client);
-  return responseOf(queries.run({ ...asked, statements, text, asker }));
+  return encodeReadResponse(queries.run({ ...asked, statements, text, asker }));
 }

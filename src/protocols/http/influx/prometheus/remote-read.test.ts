@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { readRequest } from "./messages.ts";
-import { selectsOf } from "./remote-read.ts";
+import { readRequestCodec } from "./messages.ts";
+import { translateReadRequest } from "./remote-read.ts";
 
-test("selectsOf() translates matchers to tag conditions", () => {
+test("translateReadRequest() translates matchers to tag conditions", () => {
   const first = [
     { type: 0, name: "__name__", value: "node load" },
     { type: 3, name: "path", value: "/a|b" },
@@ -13,7 +13,7 @@ test("selectsOf() translates matchers to tag conditions", () => {
     { type: 1, name: "job", value: "it's" },
   ];
   const queries = [first, second].map((matchers) => ({ from: -5, to: 9, matchers }));
-  const texts = selectsOf(readRequest.encode({ queries })).map(({ text }) => text);
+  const texts = translateReadRequest(readRequestCodec.encode({ queries })).map(({ text }) => text);
   assert.deepEqual(texts, [
     'SELECT value, stale::boolean FROM "node load" WHERE time >= -5ms AND time <= 9ms AND ' +
       "path::tag !~ /^(?s:\\/a|b)$/ GROUP BY *",
@@ -22,8 +22,8 @@ test("selectsOf() translates matchers to tag conditions", () => {
   ]);
 });
 
-test("selectsOf() refuses a matcher it does not know", () => {
+test("translateReadRequest() refuses a matcher it does not know", () => {
   const matchers = [{ type: 4, name: "a", value: "b" }];
-  const strange = readRequest.encode({ queries: [{ from: 0, to: 0, matchers }] });
-  assert.throws(() => selectsOf(strange), /Invalid matcher type 4/);
+  const strange = readRequestCodec.encode({ queries: [{ from: 0, to: 0, matchers }] });
+  assert.throws(() => translateReadRequest(strange), /Invalid matcher type 4/);
 });

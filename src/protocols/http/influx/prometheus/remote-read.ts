@@ -4,8 +4,8 @@ import { bytesField } from "../../../../base/protobuf.ts";
 import type { QueryEvent, ResultSeries } from "../../../../engine/series/results/query-result.ts";
 import { quoteName, quoteString } from "../../../../influxql/quote.ts";
 import { MS_NS } from "../../../../models/series/catalog/series-time.ts";
-import type { Label, Matcher, Query, Sample } from "./messages.ts";
-import { readRequest, timeSeries } from "./messages.ts";
+import type { Label, LabelMatcher, RemoteReadQuery, Sample } from "./messages.ts";
+import { readRequestCodec, timeSeriesCodec } from "./messages.ts";
 import { staleSample } from "./stale-marker.ts";
 import { labelOfTag, tagOfLabel } from "./label-tags.ts";
 import { compareNames } from "../../../../engine/series/state/series-state.ts";
@@ -16,7 +16,7 @@ const RESPONSE_BYTES_MAX = 100_000_000;
 const nameLabel = "__name__";
 const operators = ["=", "!=", "=~", "!~"];
 
-export interface ReadSelect {
+export interface TranslatedQuery {
   readonly text: string;
   readonly parameters: Readonly<Record<string, unknown>>;
 }
@@ -34,11 +34,11 @@ const quoters = {
  * Translates the queries of a ReadRequest to InfluxQL. Throws INVALID_ARGUMENT if the request is
  * malformed.
  */
-export function selectsOf(request: Buffer): ReadSelect[] {
-  return readRequest.decode(request).queries.map(selectOf);
+export function translateReadRequest(request: Buffer): TranslatedQuery[] {
+  return readRequestCodec.decode(request).queries.map(selectOf);
 }
 
-function selectOf({ from, to, matchers }: Query): ReadSelect {
+function selectOf({ from, to, matchers }: RemoteReadQuery): TranslatedQuery {
   const parameters: Record<string, unknown> = {};
   const literal: Literal = (kind, text) => {
     // InfluxQL cannot quote these characters in every kind of literal, so such values become bound
@@ -64,7 +64,7 @@ function selectOf({ from, to, matchers }: Query): ReadSelect {
  * Translates a matcher to a tag condition. Prometheus anchors regular expressions at both ends, and
  * its dot matches a newline.
  */
-function conditionOn({ type, name, value }: Matcher, literal: Literal): string {
+function conditionOn({ type, name, value }: LabelMatcher, literal: Literal): string {
   const operator = operators[type];
   if (operator === undefined) {
     throw new CronosError("INVALID_ARGUMENT", `Invalid matcher type ${type}: expected 0 to 3`);
@@ -79,7 +79,7 @@ function conditionOn({ type, name, value }: Matcher, literal: Literal): string {
  * failed, or with TOO_LARGE. A series is encoded chunk by chunk, which works because protobuf
  * merges concatenated messages.
  */
-export async function responseOf(events: AsyncIterable<QueryEvent>): Promise<Buffer> {
+export async function encodeReadResponse(events: AsyncIterable<QueryEvent>): Promise<Buffer> {
   const all: Buffer[] = [];
   let pieces: Buffer[] = [];
   let length = 0;
@@ -90,7 +90,7 @@ export async function responseOf(events: AsyncIterable<QueryEvent>): Promise<Buf
     }
     const labels = pieces.length === 0 ? labelsOf(event.series) : [];
     const piece = Buffer.concat([
-      timeSeries.encode({ labels, samples: [] }),
+      timeSeriesCodec.encode({ labels, samples: [] }),
       ...samplesOf(event.series),
     ]);
     length += piece.length;
@@ -120,7 +120,7 @@ function samplesOf({ rows }: ResultSeries): Buffer[] {
   const pieces: Buffer[] = [];
   let samples: Sample[] = [];
   const flush = (): void => {
-    if (samples.length > 0) pieces.push(timeSeries.encode({ labels: [], samples }));
+    if (samples.length > 0) pieces.push(timeSeriesCodec.encode({ labels: [], samples }));
     samples = [];
   };
   for (const [time, value, isStale] of rows) {

@@ -12,9 +12,9 @@ import { CronosError, isCronosError } from "../../../../base/errors.ts";
 import { ProtobufReader, wireBytes, wireFixed64, wireVarint } from "../../../../base/protobuf.ts";
 import { KEY_BYTES_MAX } from "../../../../models/series/lines/line-scan.ts";
 import { seriesKey } from "../../../../models/series/lines/series-key.ts";
-import type { LineSteps } from "../convert-lines.ts";
-import type { DropTally } from "../drop-tally.ts";
-import { holdsMarker } from "./stale-marker.ts";
+import type { LineGenerator } from "../convert-lines.ts";
+import type { DroppedSampleCounter } from "../drop-tally.ts";
+import { isStaleMarker } from "./stale-marker.ts";
 import { tagOfLabel } from "./label-tags.ts";
 
 /** The maximum size of the symbol table in a version 2 request. */
@@ -36,17 +36,21 @@ const sampleTag = bytesTag(2);
 const symbolTag = bytesTag(4);
 const singleReferenceTag = (1 << 3) | wireVarint;
 
-interface Reading {
+interface DecodeContext {
   readonly version: 1 | 2;
   /** The symbol table. An entry is undefined if the symbol is not valid UTF-8. */
   readonly symbols: readonly (string | undefined)[];
-  readonly drops: DropTally;
+  readonly drops: DroppedSampleCounter;
 }
 
 /**
  * Yields a line for each sample of a decompressed request. Throws INVALID_ARGUMENT or TOO_LARGE.
  */
-export function* linesOfSamples(request: Buffer, version: 1 | 2, drops: DropTally): LineSteps {
+export function* samplesToLineProtocol(
+  request: Buffer,
+  version: 1 | 2,
+  drops: DroppedSampleCounter,
+): LineGenerator {
   const symbols: (string | undefined)[] = [];
   for (const bytes of version === 2 ? fieldsOf(request, symbolTag) : []) {
     if (bytes === undefined) yield;
@@ -65,7 +69,7 @@ export function* linesOfSamples(request: Buffer, version: 1 | 2, drops: DropTall
  * Yields true if the request contains a version 2 series. The two versions share no top-level field
  * number.
  */
-export function* version2Marks(request: Buffer): Generator<true | undefined> {
+export function* detectVersion2(request: Buffer): Generator<true | undefined> {
   for (const bytes of fieldsOf(request, tagsOf[2].series)) {
     yield bytes && true;
     if (bytes !== undefined) return;
@@ -82,7 +86,7 @@ function* fieldsOf(message: Uint8Array, wanted: number): Generator<Uint8Array | 
   }
 }
 
-function* linesOfSeries(bytes: Uint8Array, reading: Reading): LineSteps {
+function* linesOfSeries(bytes: Uint8Array, reading: DecodeContext): LineGenerator {
   const { drops, version } = reading;
   const labels = new Labels(reading);
   const counts = { samples: 0, exemplars: 0, histograms: 0 };
@@ -111,7 +115,11 @@ function* linesOfSeries(bytes: Uint8Array, reading: Reading): LineSteps {
 }
 
 /** Returns the field and timestamp of a sample's line, or undefined if the sample is dropped. */
-function sampleText(sample: Uint8Array, name: string, drops: DropTally): string | undefined {
+function sampleText(
+  sample: Uint8Array,
+  name: string,
+  drops: DroppedSampleCounter,
+): string | undefined {
   const reader = new ProtobufReader(sample);
   let value = 0;
   let time = 0;
@@ -121,7 +129,7 @@ function sampleText(sample: Uint8Array, name: string, drops: DropTally): string 
     if (tag === ((1 << 3) | wireFixed64)) value = asBuffer(sample).readDoubleLE(reader.at - 8);
   }
   if (Number.isFinite(value)) return `value=${Object.is(value, -0) ? "-0" : value} ${time}`;
-  if (holdsMarker(sample)) return `stale=true ${time}`;
+  if (isStaleMarker(sample)) return `stale=true ${time}`;
   drops.add("not_finite", `${name} has the value ${value}`);
   return undefined;
 }
@@ -129,13 +137,13 @@ function sampleText(sample: Uint8Array, name: string, drops: DropTally): string 
 /** Collects the labels of one series, and records the first error in `fault`. */
 class Labels {
   fault: string | undefined;
-  readonly #reading: Reading;
+  readonly #reading: DecodeContext;
   readonly #values = new Map<string, string>();
   #length = 0;
   /** In version 2, the symbol index of a label name whose value has not been read yet. */
   #open: number | undefined;
 
-  constructor(reading: Reading) {
+  constructor(reading: DecodeContext) {
     this.#reading = reading;
   }
 

@@ -17,6 +17,6 @@ export function staleSample(timestamp: number): Buffer {
 }
 
 /** Returns whether an encoded Sample is a staleness marker. */
-export function holdsMarker(bytes: Uint8Array): boolean {
+export function isStaleMarker(bytes: Uint8Array): boolean {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength).includes(staleValue);
 }
