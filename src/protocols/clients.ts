@@ -20,12 +20,12 @@ import { Monitors } from "./resp/monitors.ts";
 import { SlowLog } from "./slow-log.ts";
 
 /** The reason for cancelling a blocked command: a disconnect, or the mode of CLIENT UNBLOCK. */
-export type WaitEnd = "gone" | "timeout" | "error";
+export type UnblockReason = "gone" | "timeout" | "error";
 
 export type ClientProtocol = "resp" | "grpc" | "http" | "mongo";
 
 /** A topic whose events a client is consuming. */
-export interface Consumption {
+export interface ConsumedTopic {
   readonly topic: string;
   /** The consumer group, or undefined for a standalone consumer. */
   readonly group?: string | undefined;
@@ -45,7 +45,7 @@ export interface Client {
   readonly isSubscribed: boolean;
   /** The client's interactive transaction, if any, even if the server has already aborted it. */
   readonly transaction: InteractiveTransaction | undefined;
-  readonly consumes: Iterable<Consumption>;
+  readonly consumes: Iterable<ConsumedTopic>;
   /** The CLIENT LIST fields that differ from their defaults, such as the command, call or route. */
   readonly facts: Readonly<Record<string, string | number>>;
   /**
@@ -54,7 +54,7 @@ export interface Client {
    */
   isBlocked(isHeld: boolean): boolean;
   /** Cancels the blocked command. It is set only while a command is blocked. */
-  readonly cancelWait?: ((why: WaitEnd) => void) | undefined;
+  readonly cancelWait?: ((why: UnblockReason) => void) | undefined;
   /** Aborts a long document query or update with an error. It is set only while one is running. */
   readonly interrupt?: (() => void) | undefined;
   /** Disconnects the client immediately, like a network failure. */
@@ -84,7 +84,7 @@ export function zeroCounts() {
  * Ends a transaction whose user has lost permissions: its writes may no longer be allowed. This
  * counts as a conflict, so that the client runs it again under the new rules.
  */
-export function endTransaction(
+export function abortIfPermissionsLost(
   transaction: InteractiveTransaction | undefined,
   change: UserChange,
 ): void {

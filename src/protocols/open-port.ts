@@ -47,7 +47,7 @@ export interface PortAddress {
 /**
  * Holds suspended connections until the port's next listener resumes them. See served-socket.ts.
  */
-export interface ClientKeeper {
+export interface ConnectionHandover {
   /** Whether the socket should be kept for the next listener. A closing listener calls this. */
   keeps(socket: ClientSocket): boolean;
   /** Takes over a suspended socket, and resolves when the handover may continue. */
@@ -57,7 +57,7 @@ export interface ClientKeeper {
 export interface OpenPort {
   (address: PortAddress, acceptor: Acceptor): Promise<OpenedPort>;
   /** Holds connections during a handover. It is set only on a cluster node. */
-  readonly keeper?: ClientKeeper | undefined;
+  readonly keeper?: ConnectionHandover | undefined;
 }
 
 /** Opens a TCP port. Rejects with the system's error, such as EADDRINUSE. */

@@ -5,7 +5,7 @@
  */
 import type { SuspendedClient } from "../cluster/node-stream.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { ClientKeeper, ClientSocket, RelayedConnection } from "./open-port.ts";
+import type { ConnectionHandover, ClientSocket, RelayedConnection } from "./open-port.ts";
 
 /** How long a client may keep its end open after the leader has closed the other. */
 const LINGER_MS = 5_000;
@@ -25,9 +25,9 @@ export class ServedSocket {
   isLeaving = false;
   readonly #socket: ClientSocket;
   readonly #events: SocketEvents;
-  readonly #keeper: ClientKeeper | undefined;
+  readonly #keeper: ConnectionHandover | undefined;
 
-  constructor(socket: ClientSocket, events: SocketEvents, keeper: ClientKeeper | undefined) {
+  constructor(socket: ClientSocket, events: SocketEvents, keeper: ConnectionHandover | undefined) {
     this.#socket = socket;
     this.#events = events;
     this.#keeper = keeper;
@@ -51,7 +51,7 @@ export class ServedSocket {
    */
   suspend(client: SuspendedClient): void {
     this.#release();
-    void this.#giveToKeeper(client).then(this.#events.close);
+    void this.#handOver(client).then(this.#events.close);
   }
 
   /** Pipes the socket to the leader, and reports it as closed to this listener. */
@@ -65,14 +65,14 @@ export class ServedSocket {
     leader.once("close", () => {
       socket.off("close", closeLeader);
       if (!leader.readableEnded) return void socket.destroy();
-      if (leader.returned !== undefined) return void this.#giveToKeeper(leader.returned);
+      if (leader.returned !== undefined) return void this.#handOver(leader.returned);
       const linger = clock.after(LINGER_MS, () => socket.destroy());
       return void socket.once("close", () => linger.cancel());
     });
     this.#events.close();
   }
 
-  async #giveToKeeper(client: SuspendedClient): Promise<void> {
+  async #handOver(client: SuspendedClient): Promise<void> {
     const socket = this.#socket;
     if (socket.destroyed || socket.readableEnded) return socket.destroySoon();
     return this.#keeper?.keep(restoreClient(socket.pause(), client));

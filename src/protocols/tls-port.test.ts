@@ -9,11 +9,11 @@ import { Authority } from "../../test/support/certificates.ts";
 import { until } from "../../test/support/until.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { TlsPort } from "./tls-port.ts";
-import type { TlsContent } from "./tls-port.ts";
+import type { TlsCredentials } from "./tls-port.ts";
 
 const authority = new Authority();
 
-function newContent(): TlsContent {
+function newContent(): TlsCredentials {
   const { cert, key } = authority.issue();
   return { cert: Buffer.from(cert), key: Buffer.from(key) };
 }

@@ -24,7 +24,7 @@ const handshakeByte = 22;
 /**
  * A certificate and key in PEM format. If `ca` is set, clients need a certificate that it signed.
  */
-export interface TlsContent {
+export interface TlsCredentials {
   readonly cert: Buffer;
   readonly key: Buffer;
   readonly ca?: Buffer;
@@ -33,7 +33,7 @@ export interface TlsContent {
 /** The TLS settings of the listeners of a server. */
 export interface ListenerTls {
   /** The current certificate. A renewal replaces the object, and affects only new connections. */
-  readonly content: TlsContent;
+  readonly content: TlsCredentials;
   /** Whether plain text is rejected on HTTP and gRPC, too. */
   readonly isOnly: boolean;
   /** Called with the client's address when a TLS handshake fails. */
@@ -52,7 +52,7 @@ export interface TlsPortOptions {
 }
 
 /** A connection that is waiting for its first byte or its handshake, and its timeout. */
-interface Waiting {
+interface PendingConnection {
   readonly socket: Socket;
   readonly timeout: Timer;
 }
@@ -63,8 +63,8 @@ export class TlsPort {
   /**
    * The pending connections, keyed by the addresses that a TLS socket shares with its TCP socket.
    */
-  readonly #waiting = new Map<string, Waiting>();
-  #content: TlsContent;
+  readonly #waiting = new Map<string, PendingConnection>();
+  #content: TlsCredentials;
 
   constructor(options: TlsPortOptions) {
     const { tls, protocols } = options;
@@ -144,7 +144,7 @@ export class TlsPort {
   }
 }
 
-function contextOptions({ cert, key, ca }: TlsContent): SecureContextOptions {
+function contextOptions({ cert, key, ca }: TlsCredentials): SecureContextOptions {
   return { cert, key, ...(ca === undefined ? {} : { ca }), minVersion: "TLSv1.2" };
 }
 

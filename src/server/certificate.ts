@@ -8,7 +8,7 @@
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { ThrottledWarnings } from "../engine/common/rare-warnings.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
-import type { ListenerTls, TlsContent } from "../protocols/tls-port.ts";
+import type { ListenerTls, TlsCredentials } from "../protocols/tls-port.ts";
 import { readTls, tlsFilesNow } from "./config/read-tls.ts";
 import type { CheckedTls } from "./config/read-tls.ts";
 import type { TlsFiles, TlsSettings } from "./config/server-config.ts";
@@ -51,7 +51,7 @@ export class Certificate implements ListenerTls {
     this.#lookLater();
   }
 
-  get content(): TlsContent {
+  get content(): TlsCredentials {
     return this.#current.content;
   }
 

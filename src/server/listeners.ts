@@ -11,7 +11,7 @@ import type { ListenAddress, ListenerName } from "./config/listen-address.ts";
 import { listenLazily } from "./listen-lazily.ts";
 import { listenForMongo } from "./listen-mongo.ts";
 import type { ListenContext, Listener, StartListener } from "./server.ts";
-import type { LoneCommands } from "../protocols/resp/lone-commands.ts";
+import type { ConnectionlessCommands } from "../protocols/resp/lone-commands.ts";
 import type { RespServerOptions } from "../protocols/resp/resp-server.ts";
 import { webSettings } from "./web-settings.ts";
 import { droppedSamplesReporter } from "./dropped-samples.ts";
@@ -145,12 +145,12 @@ export function commandParts(context: CommandContext): Omit<RespServerOptions, "
   };
 }
 
-async function loadCommands(context: ListenContext): Promise<LoneCommands> {
+async function loadCommands(context: ListenContext): Promise<ConnectionlessCommands> {
   const [lone, { commandTable: table }] = await Promise.all([
     import("../protocols/resp/lone-commands.ts"),
     import("../protocols/resp/commands.ts"),
   ]);
-  return new lone.LoneCommands({ ...commandParts(context), table });
+  return new lone.ConnectionlessCommands({ ...commandParts(context), table });
 }
 
 async function startMongo(address: ListenAddress, context: ListenContext): Promise<Listener> {
@@ -216,7 +216,7 @@ async function listen(
 
 function backend(context: ListenContext): HttpBackend {
   const { engine, metrics, clock, notReady, cluster, transfer, brokers } = context;
-  let commands: Promise<LoneCommands> | undefined;
+  let commands: Promise<ConnectionlessCommands> | undefined;
   return {
     commands: () => (commands ??= loadCommands(context)),
     monitors: engine.monitors,

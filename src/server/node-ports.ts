@@ -15,7 +15,7 @@ import type { Clock } from "../ports/clock.ts";
 import { openPort } from "../protocols/open-port.ts";
 import type {
   Acceptor,
-  ClientKeeper,
+  ConnectionHandover,
   ClientSocket,
   OpenedPort,
   OpenPort,
@@ -87,7 +87,7 @@ export class NodePorts {
   opener(name: ListenerName, leads: boolean): OpenPort | undefined {
     const port = this.#ports.get(name);
     if (port === undefined) return undefined;
-    const keeper: ClientKeeper = {
+    const keeper: ConnectionHandover = {
       keeps: (socket) => {
         const { isOn, isStaying } = this.handover();
         return isOn && (socket instanceof NodeStream ? socket.isReturnable : isStaying);

@@ -51,7 +51,7 @@ import { webhookOutbound } from "./post-webhooks.ts";
 import type { AdminService } from "../engine/admin/admin-service.ts";
 import type { ShardControl } from "../sharding/shard-control.ts";
 import { RequestTracker } from "../protocols/http/influx/request-tracker.ts";
-import type { OldReads, RespEngine, RespRouting } from "../protocols/resp/command.ts";
+import type { RespStaleReads, RespEngine, RespRouting } from "../protocols/resp/command.ts";
 
 interface DocumentsOfNamespaces {
   documentsIn(namespace: string): DocumentSource;
@@ -129,7 +129,7 @@ export interface ListenContext {
   readonly brokers?: (() => Promise<BrokerReport>) | undefined;
   /** The routing of RESP commands to shards. It is set only with several shards. */
   readonly routing?: RespRouting | undefined;
-  readonly oldReads?: OldReads | undefined;
+  readonly oldReads?: RespStaleReads | undefined;
   readonly relayLink?: RelayLink | undefined;
   readonly shards?: ShardControl | undefined;
   readonly others?: JoinedShards["others"] | undefined;
@@ -173,7 +173,7 @@ export interface ServerParts {
 
 export interface JoinedShards {
   readonly routing: RespRouting;
-  readonly oldReads?: OldReads | undefined;
+  readonly oldReads?: RespStaleReads | undefined;
   readonly relayLink: RelayLink;
   readonly control: ShardControl;
   /** Returns the opener of a port that all processes share, or undefined for any other port. */
@@ -200,7 +200,7 @@ export interface ServedNode {
   /** Returns the route to a port of the leader. It is set only on a follower. */
   leader?(name: ListenerName): LeaderRoute;
   /** Returns the service for stale reads on a follower with several shards. */
-  oldReads?(): OldReads | undefined;
+  oldReads?(): RespStaleReads | undefined;
   readonly cluster: () => ClusterView;
   /** Transfers leadership, and resolves with the new leader's name. */
   transfer?(to?: string): Promise<string>;

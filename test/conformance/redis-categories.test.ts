@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
-import { categoriesOf, withSecondWords } from "../../src/protocols/resp/categories.ts";
+import { categoriesOf, commandsAndSubcommands } from "../../src/protocols/resp/categories.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { redisCategories } from "../../src/engine/operations/redis-categories.ts";
 import { startRedisServer } from "../support/redis-server.ts";
@@ -28,7 +28,7 @@ test("categoriesOf() agrees with redis-server", async (t) => {
   const redis = new Redis(port, "127.0.0.1");
   t.after(() => redis.disconnect());
   const theirs = categoriesIn((await redis.call("COMMAND")) as Told[]);
-  const all = withSecondWords(commandTable);
+  const all = commandsAndSubcommands(commandTable);
   const compared = all.filter(({ name }) => theirs.has(name) && !newer.has(name));
   assert.ok(compared.length > 150, `${compared.length} commands`);
   const ours = compared.map((spec) => [spec.name, [...categoriesOf(spec)].toSorted()]);

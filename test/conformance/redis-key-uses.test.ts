@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Redis } from "ioredis";
 import { keyUses } from "../../src/engine/auth/key-use.ts";
-import { withSecondWords } from "../../src/protocols/resp/categories.ts";
+import { commandsAndSubcommands } from "../../src/protocols/resp/categories.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
 import { startRedisServer } from "../support/redis-server.ts";
 import { respDatabase } from "../support/resp-database.ts";
@@ -35,7 +35,7 @@ test("keyUses() agrees with redis-server", async (t) => {
   const redis = new Redis(port, "127.0.0.1");
   t.after(() => redis.disconnect());
   const theirs = usesIn((await redis.call("COMMAND")) as Told[]);
-  const compared = withSecondWords(commandTable).filter(({ name, group }) => {
+  const compared = commandsAndSubcommands(commandTable).filter(({ name, group }) => {
     return group !== "pubsub" && (theirs.get(name.toLowerCase()) ?? []).length > 0;
   });
   assert.ok(compared.length > 60, `${compared.length} commands`);

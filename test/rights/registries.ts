@@ -6,7 +6,7 @@ import { definitionsJson } from "../../src/protocols/grpc/messages/definitions.t
 import { influxQueryRoutes } from "../../src/protocols/http/influx/query-routes.ts";
 import { influxWriteRoutes } from "../../src/protocols/http/influx/write-routes.ts";
 import { routes } from "../../src/protocols/http/routes.ts";
-import { withSecondWords } from "../../src/protocols/resp/categories.ts";
+import { commandsAndSubcommands } from "../../src/protocols/resp/categories.ts";
 import type { CommandSpec } from "../../src/protocols/resp/command.ts";
 import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
@@ -28,7 +28,7 @@ type Kind = Request["kind"] | "member of the API of events";
 
 /** The names of all operations, by kind. */
 export const registries: Readonly<Record<Kind, readonly string[]>> = {
-  "RESP command": withSecondWords(commandTable)
+  "RESP command": commandsAndSubcommands(commandTable)
     .filter(standsAlone)
     .map(({ name }) => name.toUpperCase().replace("|", " ")),
   "HTTP route": [

@@ -2,10 +2,10 @@
 import type { Engine } from "../../src/engine/engine.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { commandTable } from "../../src/protocols/resp/commands.ts";
-import { LoneCommands } from "../../src/protocols/resp/lone-commands.ts";
+import { ConnectionlessCommands } from "../../src/protocols/resp/lone-commands.ts";
 
-export function loneCommands(engine: Engine): LoneCommands {
-  return new LoneCommands({
+export function loneCommands(engine: Engine): ConnectionlessCommands {
+  return new ConnectionlessCommands({
     engine,
     clock: new RealClock(),
     table: commandTable,

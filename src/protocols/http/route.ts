@@ -31,7 +31,7 @@ import type { Validator, JsonSchema, Schema } from "./schema.ts";
 import { object } from "./schema.ts";
 import type { ServerControl } from "./server-control.ts";
 import type { MonitorService } from "../../engine/monitor/monitors.ts";
-import type { LoneCommands } from "../resp/lone-commands.ts";
+import type { ConnectionlessCommands } from "../resp/lone-commands.ts";
 import type { Webhooks } from "../../engine/webhooks/webhooks.ts";
 import type { ShardControl } from "../../sharding/shard-control.ts";
 
@@ -72,7 +72,7 @@ export interface HttpBackend {
   readonly monitors?: Pick<MonitorService, "of"> | undefined;
   readonly webhooks?: Pick<Webhooks, "list" | "put" | "delete"> | undefined;
   /** Returns the Redis commands, which are loaded on first use. */
-  commands?(): Promise<LoneCommands>;
+  commands?(): Promise<ConnectionlessCommands>;
   /** The document service, if the server has one. */
   readonly documents?: HttpDocuments;
   /** The database handle that the workflow routes need. It does not check permissions. */

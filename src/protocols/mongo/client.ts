@@ -7,7 +7,7 @@ import type { CallContext } from "../../engine/sessions/call-context.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import type { Timer } from "../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
-import type { Client, WaitEnd } from "../clients.ts";
+import type { Client, UnblockReason } from "../clients.ts";
 import type { CursorWait } from "./cursors/batch-source.ts";
 import type { ScramConversation } from "./login/scram-conversation.ts";
 import type { MongoServer } from "./mongo-server.ts";
@@ -69,7 +69,7 @@ export class MongoClient implements Client {
   login: ScramConversation | undefined;
   lastCommand = "NULL";
   commands = 0;
-  cancelWait: ((why: WaitEnd) => void) | undefined;
+  cancelWait: ((why: UnblockReason) => void) | undefined;
   /** Whether all further commands fail because this node's listener is closing. */
   isRefused = false;
   /**

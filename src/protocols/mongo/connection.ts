@@ -17,9 +17,9 @@
  */
 import type { Timer } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
-import type { ClientKeeper, ClientSocket } from "../open-port.ts";
+import type { ConnectionHandover, ClientSocket } from "../open-port.ts";
 import { OutputQueue } from "../resp/output-queue.ts";
-import type { WriteTurn } from "../resp/output-queue.ts";
+import type { WriteScheduler } from "../resp/output-queue.ts";
 import { ServedSocket } from "../served-socket.ts";
 import { restoreClientState, saveClientState } from "./client-state.ts";
 import type { ClientState } from "./client-state.ts";
@@ -66,9 +66,9 @@ const REFUSING_MS = 1_000;
 
 /** The dependencies that all connections of a listener share. */
 export interface MongoConnectionParts {
-  readonly turn: WriteTurn;
+  readonly turn: WriteScheduler;
   readonly commands: CommandLookup;
-  readonly keeper?: ClientKeeper | undefined;
+  readonly keeper?: ConnectionHandover | undefined;
 }
 
 export class MongoConnection implements ClientConnection {

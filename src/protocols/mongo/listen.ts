@@ -1,7 +1,7 @@
 /** The listener for MongoDB's clients: accepts connections until it is closed. */
 import { acceptConnections } from "../accept-connections.ts";
 import type { AcceptOptions, SocketListener } from "../accept-connections.ts";
-import { WriteTurn } from "../resp/output-queue.ts";
+import { WriteScheduler } from "../resp/output-queue.ts";
 import type { CommandLookup } from "./command.ts";
 import { MongoConnection } from "./connection.ts";
 import { startRelay } from "./dispatch.ts";
@@ -21,7 +21,7 @@ export async function listenMongo(options: MongoListenOptions): Promise<MongoLis
   const server = new MongoServer(options);
   const { clock, commands } = options;
   startRelay(server, commands);
-  const turn = new WriteTurn((run) => clock.soon(run));
+  const turn = new WriteScheduler((run) => clock.soon(run));
   const keeper = options.openPort?.keeper;
   const listener = await acceptConnections(options, {
     server,

@@ -5,7 +5,7 @@ import type { RespConnection } from "../../../test/support/resp-connection.ts";
 import { respDatabase } from "../../../test/support/resp-database.ts";
 import { Access, newUserState } from "../../engine/auth/access.ts";
 import type { AccessState } from "../../engine/auth/access.ts";
-import { denialOf } from "./access.ts";
+import { findCommandDenial } from "./access.ts";
 import { commandTable } from "./commands.ts";
 
 const keyRefused =
@@ -293,12 +293,12 @@ function allowedCommands(state: Partial<AccessState>): readonly string[] {
     const word = (at: number) => (spec.keySearch !== undefined ? "1" : at === 0 ? name : "x");
     const args = Array.from({ length: count }, (_, at) => Buffer.from(word(at)));
     if (spec.name.startsWith("xread")) args.splice(0, count - 2, Buffer.from("STREAMS"));
-    if (denialOf(account, { spec, args, session, events: {} }) !== undefined) return [];
+    if (findCommandDenial(account, { spec, args, session, events: {} }) !== undefined) return [];
     return [spec.subcommands === undefined ? spec.name : `${spec.name}|${name}`];
   });
 }
 
-test("denialOf: only a few commands reach keys that the rules do not cover", () => {
+test("findCommandDenial: only a few commands reach keys that the rules do not cover", () => {
   const everyKey = [{ pattern: "*", read: true, write: true }];
   const withKeys = allowedCommands({ keys: everyKey, namespaces: ["*"] });
   const withoutKeys = new Set(allowedCommands({ namespaces: ["*"] }));

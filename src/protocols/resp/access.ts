@@ -17,12 +17,12 @@ import type { Session } from "../../engine/sessions/session.ts";
 import { ruleCategoriesOf } from "./categories.ts";
 import { clientLine } from "./client-line.ts";
 import type { CommandGroup, CommandSpec, RespClient } from "./command.ts";
-import { keysOf } from "./command-keys.ts";
-import { isWord } from "./commands/arguments.ts";
-import { needsOfCommands } from "./event-request.ts";
+import { commandKeys } from "./command-keys.ts";
+import { isKeyword } from "./commands/arguments.ts";
+import { permissionsByCommand } from "./event-request.ts";
 import { redisCategoriesByCommand } from "../../engine/operations/redis-categories.ts";
 import { ReplyError } from "./reply-error.ts";
-import { withSecondWord } from "./subcommands.ts";
+import { resolveSubcommand } from "./subcommands.ts";
 
 /** The command groups that do not use the session's namespace. */
 const withoutNamespace: ReadonlySet<CommandGroup> = new Set([
@@ -49,17 +49,17 @@ const inNamespace: ReadonlySet<string> = new Set([
 /** Throws NOPERM if the client's user may not run the command. */
 export function checkAccess(client: RespClient, spec: CommandSpec, args: readonly Buffer[]): void {
   const denial = accessDenial(client, spec, args);
-  if (denial !== undefined) refuse(client, denial);
+  if (denial !== undefined) denyAccess(client, denial);
 }
 
 /** Throws NOPERM if a request is denied. Handlers call this for arguments that only they parse. */
-export function checkNeeds(client: RespClient, requests: readonly AccessRequest[]): void {
+export function checkPermissions(client: RespClient, requests: readonly AccessRequest[]): void {
   const denial = firstDenial(client.account, requests);
-  if (denial !== undefined) refuse(client, denial);
+  if (denial !== undefined) denyAccess(client, denial);
 }
 
 /** Logs the denial and throws NOPERM. */
-export function refuse(client: RespClient, denial: Denial, context?: "lua"): never {
+export function denyAccess(client: RespClient, denial: Denial, context?: "lua"): never {
   const { account, server, queue, session } = client;
   server.accessLog.add({
     reason: denial.reason,
@@ -69,7 +69,7 @@ export function refuse(client: RespClient, denial: Denial, context?: "lua"): nev
     client: clientLine(client, server.clients.isHeld),
     at: server.clock.now(),
   });
-  throw new ReplyError(`NOPERM ${refusal(denial)}`);
+  throw new ReplyError(`NOPERM ${denialMessage(denial)}`);
 }
 
 /** Returns why the client's user may not run the command, or undefined if it is allowed. */
@@ -80,11 +80,11 @@ export function accessDenial(
 ): Denial | undefined {
   const { account, session, server } = client;
   if (account.access.isUnrestricted || spec.flags.includes("no-auth")) return undefined;
-  return denialOf(account, { spec, args, session, events: server.engine.encoded });
+  return findCommandDenial(account, { spec, args, session, events: server.engine.encoded });
 }
 
 /** Returns the error message of redis-server 7, followed by a hint about what is allowed. */
-function refusal({ reason, object, hint }: Denial): string {
+function denialMessage({ reason, object, hint }: Denial): string {
   const start = "this user has no permissions to";
   const more = hint === undefined ? "" : `: ${Buffer.from(hint, "latin1").toString("utf8")}`;
   if (reason === "command") return `${start} run the '${object}' command${more}`;
@@ -95,7 +95,7 @@ function refusal({ reason, object, hint }: Denial): string {
 }
 
 /** A command to authorize, with its arguments and the session in which it would run. */
-export interface Wish {
+export interface CommandAttempt {
   readonly spec: CommandSpec;
   readonly args: readonly Buffer[];
   readonly session: Pick<Session, "namespaceName" | "namespacesBelow">;
@@ -103,42 +103,44 @@ export interface Wish {
 }
 
 /** Returns why the account may not run the command, or undefined if it is allowed. */
-export function denialOf(account: Account, wish: Wish): Denial | undefined {
+export function findCommandDenial(account: Account, wish: CommandAttempt): Denial | undefined {
   const { spec, args, session, events } = wish;
   const topicOfDelivery = (id: string) => events.topicOfDelivery?.(id);
   const place = { namespace: session.namespaceName, topicOfDelivery };
-  const needs = needsOfCommands.get(spec.name.toLowerCase())?.(args, place) ?? [requestFor(wish)];
-  return firstDenial(account, [...needs, ...furtherNeeds(wish)]);
+  const needs = permissionsByCommand.get(spec.name.toLowerCase())?.(args, place) ?? [
+    requestFor(wish),
+  ];
+  return firstDenial(account, [...needs, ...additionalPermissions(wish)]);
 }
 
 /** Returns the additional permissions for command variants that affect all users. */
-function furtherNeeds({ spec, args }: Wish): readonly AccessRequest[] {
+function additionalPermissions({ spec, args }: CommandAttempt): readonly AccessRequest[] {
   if (spec.name === "BEGIN" && args.length > 0) return [beginExclusiveRequest];
   const changesLibraries = spec.name === "function" && spec.writes?.(args) === true;
-  return changesLibraries ? [functionLibraryRequest(withSecondWord(spec, args).name)] : [];
+  return changesLibraries ? [functionLibraryRequest(resolveSubcommand(spec, args).name)] : [];
 }
 
 /**
  * Whether ACL rules may restrict the command by its first argument. Only Redis commands allow this.
  */
-export function takesFirstArgument({ name, subcommands }: CommandSpec): boolean {
+export function supportsFirstArgumentRules({ name, subcommands }: CommandSpec): boolean {
   return subcommands === undefined && redisCategoriesByCommand.has(name);
 }
 
-function requestFor(wish: Wish): AccessRequest {
+function requestFor(wish: CommandAttempt): AccessRequest {
   const { spec, args } = wish;
   const isPubSub = spec.group === "pubsub";
   const name = spec.name.toLowerCase();
-  const asked = withSecondWord(spec, args);
+  const asked = resolveSubcommand(spec, args);
   const writes = asked.flags.includes("write");
-  const keys = isPubSub || spec.group === "event" ? [] : keysOf(asked, args).map(keyFromBytes);
+  const keys = isPubSub || spec.group === "event" ? [] : commandKeys(asked, args).map(keyFromBytes);
   const command = asked.name.toLowerCase();
   return {
     command,
     categories: ruleCategoriesOf(asked),
-    firstArgument: takesFirstArgument(spec) ? args[0]?.toString("latin1") : undefined,
+    firstArgument: supportsFirstArgumentRules(spec) ? args[0]?.toString("latin1") : undefined,
     keys: [],
-    uses: keyUses({ name: command, writes, ...optionsOf(name, args) }, keys),
+    uses: keyUses({ name: command, writes, ...keyAccessOptions(name, args) }, keys),
     ranges: spec.findRange === undefined ? [] : [spec.findRange(args)],
     reads: !writes,
     writes,
@@ -150,13 +152,13 @@ function requestFor(wish: Wish): AccessRequest {
 }
 
 /** Finds the options of SET and BITFIELD that decide whether the key is read or written. */
-export function optionsOf(
+export function keyAccessOptions(
   name: string,
   args: readonly Buffer[],
 ): Pick<KeyAccessCommand, "getsOld" | "getsOnly"> {
-  if (name === "set") return { getsOld: args.slice(2).some((arg) => isWord(arg, "GET")) };
+  if (name === "set") return { getsOld: args.slice(2).some((arg) => isKeyword(arg, "GET")) };
   if (name !== "bitfield") return {};
-  const writes = args.slice(1).some((arg) => isWord(arg, "SET") || isWord(arg, "INCRBY"));
+  const writes = args.slice(1).some((arg) => isKeyword(arg, "SET") || isKeyword(arg, "INCRBY"));
   return { getsOnly: !writes };
 }
 
@@ -167,7 +169,7 @@ function channelsOf(name: string, args: readonly Buffer[]): readonly string[] {
 
 function namespacesOf(
   { group, name }: CommandSpec,
-  { spec, args, session }: Wish,
+  { spec, args, session }: CommandAttempt,
 ): Pick<AccessRequest, "namespaces" | "below" | "listed" | "rules" | "inOne"> {
   if (group === "namespace") {
     const [word = "", ...paths] = args.map(String);

@@ -4,9 +4,9 @@
  */
 import { samplePermittedNames } from "../../engine/auth/example-names.ts";
 import type { Account } from "../../engine/auth/users.ts";
-import { denialOf } from "./access.ts";
+import { findCommandDenial } from "./access.ts";
 import type { CommandSpec } from "./command.ts";
-import { withSecondWord } from "./subcommands.ts";
+import { resolveSubcommand } from "./subcommands.ts";
 
 /** Returns the allowed commands in lower case. Subcommands have the form "acl|setuser". */
 export function allowedCommands(
@@ -18,13 +18,13 @@ export function allowedCommands(
   const session = { namespaceName: namespace, namespacesBelow: () => [] };
   return [...specs].flatMap((given) => {
     const spec = withPlainKeys(given);
-    return secondWordsOf(spec).flatMap((second) => {
-      const { name, arity } = withSecondWord(spec, second);
+    return subcommandPrefixes(spec).flatMap((second) => {
+      const { name, arity } = resolveSubcommand(spec, second);
       const isAllowed = names.some((example) => {
         const word = spec.group === "namespace" ? Buffer.from(namespace) : example;
         const length = Math.abs(arity) - 1 - second.length;
         const args = [...second, ...Array.from({ length }, () => word)];
-        return denialOf(account, { spec, args, session, events: {} }) === undefined;
+        return findCommandDenial(account, { spec, args, session, events: {} }) === undefined;
       });
       return isAllowed ? [name.toLowerCase()] : [];
     });
@@ -32,7 +32,7 @@ export function allowedCommands(
 }
 
 /** Returns the possible leading arguments of a command: one list for each subcommand. */
-function secondWordsOf({ subcommands, arity }: CommandSpec): readonly (readonly Buffer[])[] {
+function subcommandPrefixes({ subcommands, arity }: CommandSpec): readonly (readonly Buffer[])[] {
   if (subcommands === undefined) return [[]];
   const words = [...subcommands.map(({ name }) => name), "help"].map((word) => [Buffer.from(word)]);
   return arity === -1 ? [[], ...words] : words;

@@ -9,7 +9,7 @@ import {
   redisCategoriesByCommand,
   redisCategories,
 } from "../../engine/operations/redis-categories.ts";
-import { asCommand, helpShape } from "./subcommands.ts";
+import { subcommandSpec, helpSubcommand } from "./subcommands.ts";
 
 /** The categories of the command groups whose category differs from the group's name. */
 const groupCategories: Partial<Readonly<Record<CommandGroup, string>>> = {
@@ -57,15 +57,17 @@ export function isRuleCategory(name: string, table: CommandLookup): boolean {
 
 /** Returns the names of all categories. */
 export function allCategories(table: CommandLookup): ReadonlySet<string> {
-  const own = withSecondWords(table).flatMap(categoriesOf);
+  const own = commandsAndSubcommands(table).flatMap(categoriesOf);
   return new Set([...redisCategories, ...observerCategories, ...own]);
 }
 
 /** Returns all commands, each followed by its subcommands as `command|word`. */
-export function withSecondWords({ all }: Pick<CommandLookup, "all">): readonly CommandSpec[] {
+export function commandsAndSubcommands({
+  all,
+}: Pick<CommandLookup, "all">): readonly CommandSpec[] {
   return [...all].flatMap((spec) => {
     const { subcommands } = spec;
     if (subcommands === undefined) return [spec];
-    return [spec, ...[...subcommands, helpShape].map((shape) => asCommand(spec, shape))];
+    return [spec, ...[...subcommands, helpSubcommand].map((shape) => subcommandSpec(spec, shape))];
   });
 }

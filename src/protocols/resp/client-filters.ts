@@ -1,6 +1,6 @@
 /** Parses the filters of CLIENT LIST and CLIENT KILL, which are pairs of a keyword and a value. */
 import type { Client } from "../clients.ts";
-import { notAnInteger, ReplyError, syntaxError } from "./reply-error.ts";
+import { notAnIntegerError, ReplyError, syntaxError } from "./reply-error.ts";
 
 export type ClientFilter = (client: Client) => boolean;
 
@@ -24,7 +24,7 @@ export function clientFilter(option: string, value: string): ClientFilter {
     case "laddr":
       return ({ localAddress }) => localAddress === value;
     case "maxage": {
-      if (!/^\d{1,15}$/.test(value)) throw notAnInteger();
+      if (!/^\d{1,15}$/.test(value)) throw notAnIntegerError();
       return ({ ageMs }) => ageMs >= Number(value) * 1_000;
     }
     case "protocol": {

@@ -2,7 +2,7 @@
 import type { Client } from "../clients.ts";
 
 /** The default field values, in output order: Redis 7.0's fields, newer fields, then CronosDB's. */
-const usual: Readonly<Record<string, string | number>> = {
+const defaultFields: Readonly<Record<string, string | number>> = {
   fd: 0,
   name: "",
   idle: 0,
@@ -57,14 +57,14 @@ export function clientLine(client: Client, isHeld: boolean): string {
   };
   const namespace = list([String(facts["namespace"] ?? "")]);
   const user = client.userName;
-  return line({ ...first, ...usual, user, ...facts, ...first, namespace, ...own });
+  return line({ ...first, ...defaultFields, user, ...facts, ...first, namespace, ...own });
 }
 
 /** Formats the line of an HTTP or gRPC client, for which ACL LOG has only an address and a user. */
 export function unknownClientLine(from: string, user: string): string {
   const addr = /\s/.test(from) ? "" : from;
   const first = { id: 0, addr, laddr: "", fd: 0, name: "", age: 0, idle: 0, flags: "N" };
-  return line({ ...first, ...usual, user, protocol: "http/grpc" });
+  return line({ ...first, ...defaultFields, user, protocol: "http/grpc" });
 }
 
 function line(fields: Readonly<Record<string, string | number>>): string {

@@ -8,7 +8,7 @@ import type { ConnectedClient } from "./client.ts";
  * Returns the state to hand over, or undefined if the client has a transaction or a subscription.
  * These cannot be transferred, and only a disconnect makes the client notice their loss.
  */
-export function stateOf(client: ConnectedClient) {
+export function saveClientState(client: ConnectedClient) {
   const { router, session, name, libraryName, libraryVersion, version, replyMode } = client;
   const watched = router?.watchedCount ?? session.watchedCount;
   const isInTransaction = (client.queue ?? client.transaction) !== undefined || watched > 0;
@@ -25,8 +25,10 @@ export function stateOf(client: ConnectedClient) {
 }
 
 /** Restores the saved state. Disconnects the client if its user has been deleted since. */
-export function restoreState(client: ConnectedClient, state: object): void {
-  const { user, namespace, attributes, fields } = state as NonNullable<ReturnType<typeof stateOf>>;
+export function restoreClientState(client: ConnectedClient, state: object): void {
+  const { user, namespace, attributes, fields } = state as NonNullable<
+    ReturnType<typeof saveClientState>
+  >;
   const {
     leader,
     engine: { users },

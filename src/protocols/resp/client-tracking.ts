@@ -11,12 +11,12 @@ import type { Access } from "../../engine/auth/access.ts";
 import type { KeyTracker, KeyTracking } from "../../engine/keys/key-tracking.ts";
 import type { NotifiedKey } from "../../engine/keys/pubsub.ts";
 import type { Client } from "../clients.ts";
-import { keysOf } from "./command-keys.ts";
+import { commandKeys } from "./command-keys.ts";
 import { isKeyGroup } from "./key-groups.ts";
 import type { CommandSpec, RespClient, SentCommand, Tracking, TrackingOptions } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import type { RespVersion } from "./reply-writer.ts";
-import { withSecondWord } from "./subcommands.ts";
+import { resolveSubcommand } from "./subcommands.ts";
 
 const channel = "__redis__:invalidate";
 
@@ -66,7 +66,7 @@ export class ClientTracking implements KeyTracker, Tracking {
   ran(spec: CommandSpec, args: readonly Buffer[]): void {
     const { session, queue } = this.#client;
     if (this.#aheadCount > 0) return;
-    if (this.#countsReads) this.#remember(withSecondWord(spec, args), args);
+    if (this.#countsReads) this.#remember(resolveSubcommand(spec, args), args);
     // CLIENT CACHING applies only to the next command or transaction.
     const isOver = queue === undefined && !session.isAtomic && spec.name !== "client";
     if (isOver) this.isChosen = false;
@@ -75,7 +75,7 @@ export class ClientTracking implements KeyTracker, Tracking {
   willRun(commands: readonly SentCommand[], namespaceIds?: readonly number[]): () => void {
     const isNew = this.#aheadCount === 0 || namespaceIds !== undefined;
     for (const [at, { spec, args }] of isNew && this.#countsReads ? commands.entries() : []) {
-      this.#remember(withSecondWord(spec, args), args, namespaceIds?.[at]);
+      this.#remember(resolveSubcommand(spec, args), args, namespaceIds?.[at]);
     }
     this.#aheadCount++;
     return () => {
@@ -93,7 +93,7 @@ export class ClientTracking implements KeyTracker, Tracking {
   }
 
   mayKnow(about: NotifiedKey): boolean {
-    return mayKnow(this.#client.account.access, about);
+    return mayReceiveKeyNotification(this.#client.account.access, about);
   }
 
   forget(keys: readonly Key[] | undefined): void {
@@ -104,7 +104,7 @@ export class ClientTracking implements KeyTracker, Tracking {
       return routing.invalidate(redirect, keys);
     }
     const target = redirect === 0 ? client : clients.get(redirect);
-    if (invalidateFor(target, keys, redirect !== 0)) return;
+    if (sendInvalidation(target, keys, redirect !== 0)) return;
     this.isBroken = true;
     if (client.version === 3) client.connection.push(brokenPush(redirect));
   }
@@ -118,7 +118,7 @@ export class ClientTracking implements KeyTracker, Tracking {
     const isRead = isKeyGroup(command.group) && command.flags.includes("readonly");
     // The commands of a script on another shard are not seen here, but its declared keys are.
     if (!isRead && (command.group !== "scripting" || this.#client.router === undefined)) return;
-    const keys = keysOf(command, args).map(keyFromBytes);
+    const keys = commandKeys(command, args).map(keyFromBytes);
     if (keys.length === 0) return;
     const { session } = this.#client;
     // An interactive transaction reads a snapshot, so the values may already be stale.
@@ -128,12 +128,12 @@ export class ClientTracking implements KeyTracker, Tracking {
 }
 
 /** Sends an invalidation to `target`. Returns false if it is not a connected RESP client. */
-export function invalidateFor(
+export function sendInvalidation(
   target: Client | undefined,
   keys: readonly Key[] | undefined,
   isRedirected: boolean,
 ): boolean {
-  if (target === undefined || !isOfResp(target)) return false;
+  if (target === undefined || !isRespClient(target)) return false;
   if (target.version === 3 || (isRedirected && target.isSubscribed)) {
     target.connection.push(invalidation(target.version, keys));
   }
@@ -141,12 +141,15 @@ export function invalidateFor(
 }
 
 /** Whether a user may receive notifications about a key. */
-export function mayKnow(access: Access, { key, namespace }: NotifiedKey): boolean {
+export function mayReceiveKeyNotification(
+  access: Access,
+  { key, namespace }: NotifiedKey,
+): boolean {
   if (access.isUnrestricted) return true;
   return access.mayEnter(namespace) && access.mayUse({ key, reads: true, writes: false });
 }
 
-function isOfResp(client: Client): client is RespClient {
+function isRespClient(client: Client): client is RespClient {
   return client.protocol === "resp";
 }
 

@@ -7,17 +7,17 @@ import { hasLostPermission } from "../../engine/auth/lost-rights.ts";
 import { consumerAccessRequests } from "../../engine/operations/guarded-events.ts";
 import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
 import { basePath, databaseOfPath, databasePath } from "../../models/namespaces/databases.ts";
-import { endTransaction } from "../clients.ts";
-import type { WaitEnd } from "../clients.ts";
+import { abortIfPermissionsLost } from "../clients.ts";
+import type { UnblockReason } from "../clients.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { Session } from "../../engine/sessions/session.ts";
-import { mayKnow } from "./client-tracking.ts";
+import { mayReceiveKeyNotification } from "./client-tracking.ts";
 import type {
   ClientConnection,
   CommandQueue,
   CommandRouter,
   CommandSpec,
-  NamedConsumption,
+  NamespacedConsumedTopic,
   ReplyMode,
   RespClient,
   RespServer,
@@ -39,7 +39,7 @@ export interface ClientIdentity {
   readonly localAddress: string;
   readonly connectedAt: number;
   readonly encoder: MessageEncoder;
-  readonly consumes?: Set<NamedConsumption>;
+  readonly consumes?: Set<NamespacedConsumedTopic>;
 }
 
 export class ConnectedClient implements RespClient {
@@ -76,11 +76,11 @@ export class ConnectedClient implements RespClient {
   readonly attributes: SessionAttributes;
   readonly slot = new ConnectionSlot();
   readonly subscriptions: Subscriptions;
-  readonly consumes: Set<NamedConsumption>;
+  readonly consumes: Set<NamespacedConsumedTopic>;
   router: CommandRouter | undefined;
   readonly protocol = "resp";
   tracking: Tracking | undefined;
-  cancelWait: ((why: WaitEnd) => void) | undefined;
+  cancelWait: ((why: UnblockReason) => void) | undefined;
   readonly #resetHooks: (() => void)[] = [];
 
   constructor(server: RespServer, identity: ClientIdentity) {
@@ -99,10 +99,10 @@ export class ConnectedClient implements RespClient {
     this.session.owner = `client ${this.id} of RESP at ${this.remoteAddress}`;
     this.account = server.engine.users.default;
     this.authenticated = isPasswordless(this.account);
-    this.#goHome();
+    this.#enterHomeNamespace();
     this.subscriptions = new Subscriptions(server.engine.pubsub, (message) => {
       const { about } = message;
-      if (about !== undefined && !mayKnow(this.account.access, about)) return;
+      if (about !== undefined && !mayReceiveKeyNotification(this.account.access, about)) return;
       if (about !== undefined && this.#isForeignDatabase(about.namespace)) return;
       this.connection.push(identity.encoder.encode(message, this.version));
     });
@@ -176,7 +176,7 @@ export class ConnectedClient implements RespClient {
       this.subscriptions.clear();
       this.connection.closeSoon();
     } else {
-      endTransaction(this.transaction, change);
+      abortIfPermissionsLost(this.transaction, change);
     }
   }
 
@@ -200,7 +200,7 @@ export class ConnectedClient implements RespClient {
     if (account === this.account) return;
     const cameFromHome = this.account.access.state.home !== undefined;
     this.account = account;
-    if (cameFromHome || account.access.state.home !== undefined) this.#goHome();
+    if (cameFromHome || account.access.state.home !== undefined) this.#enterHomeNamespace();
   }
 
   /**
@@ -213,7 +213,7 @@ export class ConnectedClient implements RespClient {
   }
 
   /** Enters the user's home namespace. As in Redis, a login keeps the database number. */
-  #goHome(): void {
+  #enterHomeNamespace(): void {
     const database = databaseOfPath(this.session.namespaceName);
     this.session.enterNamespace(databasePath(homeNamespace(this.account.access), database));
   }
@@ -244,6 +244,6 @@ export class ConnectedClient implements RespClient {
     this.hasFeeds = false;
     this.account = this.server.engine.users.default;
     this.authenticated = isPasswordless(this.account);
-    this.#goHome();
+    this.#enterHomeNamespace();
   }
 }

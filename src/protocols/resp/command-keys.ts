@@ -3,7 +3,7 @@ import { isInt64Text, parseInt64 } from "../../models/keys/numbers.ts";
 import type { CommandSpec } from "./command.ts";
 
 /** Returns the keys among `args`, which do not include the command name. */
-export function keysOf(spec: CommandSpec, args: readonly Buffer[]): readonly Buffer[] {
+export function commandKeys(spec: CommandSpec, args: readonly Buffer[]): readonly Buffer[] {
   if (spec.findKeys !== undefined) {
     return spec
       .findKeys(args)
@@ -26,7 +26,7 @@ export function keysOf(spec: CommandSpec, args: readonly Buffer[]): readonly Buf
  * position of `numkeys`, where the command name is 0. `others` are the indexes in `args` of
  * additional keys, which are listed first.
  */
-export function countedKeys(index: number, others: readonly number[] = []) {
+export function numKeysSpec(index: number, others: readonly number[] = []) {
   return {
     findKeys: (args: readonly Buffer[]): readonly number[] => {
       const text = args[index - 1];

@@ -13,7 +13,7 @@ import type { RespClient } from "./command.ts";
 import { dispatch } from "./dispatch.ts";
 import type { Request } from "./dispatch.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
-import { withSecondWord } from "./subcommands.ts";
+import { resolveSubcommand } from "./subcommands.ts";
 
 /**
  * The first possible index of a META pair: after topic, id, two time arguments, payload and META.
@@ -48,7 +48,7 @@ export class CommandSpans {
   dispatch(client: RespClient, request: Request): void | Promise<void> {
     const { spec, args } = request;
     // The name of an unknown command is not recorded, because it may be a mistyped password.
-    const operation = spec && withSecondWord(spec, args).name.toUpperCase().replace("|", " ");
+    const operation = spec && resolveSubcommand(spec, args).name.toUpperCase().replace("|", " ");
     const options = { startTime: this.#heldSince ?? spanTime() };
     const sent = operation === "EVENT.PUBLISH" ? metaOf(args) : {};
     const { span, within } = startRequest(operation ?? "cronosdb", options, sent);

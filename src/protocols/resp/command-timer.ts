@@ -5,7 +5,7 @@
  */
 import type { CommandSpec, RespClient, RespServer, SentCommand } from "./command.ts";
 import type { Request } from "./dispatch.ts";
-import { noteTime, TIMED_EVERY } from "./run-command.ts";
+import { recordCommandDuration, TIMING_SAMPLE_INTERVAL } from "./run-command.ts";
 
 export class CommandTimer {
   readonly #server: RespServer;
@@ -40,7 +40,7 @@ export class CommandTimer {
   stop(client: RespClient, request: Request, startedAt: number): void {
     this.#lastReading = this.#server.clock.monotonic();
     // Unknown commands are not logged, because they may be mistyped passwords.
-    if (isKnown(request)) noteTime(client, request, this.#lastReading - startedAt);
+    if (isKnown(request)) recordCommandDuration(client, request, this.#lastReading - startedAt);
   }
 
   /**
@@ -76,7 +76,7 @@ export class CommandTimer {
     // The first command of a chunk is always timed, because its start time is already known.
     if (this.#lastReading === this.#receivedAt || spec?.flags.includes("fast") !== true)
       return true;
-    this.#untimed = (this.#untimed + 1) % TIMED_EVERY;
+    this.#untimed = (this.#untimed + 1) % TIMING_SAMPLE_INTERVAL;
     return this.#untimed === 0 || this.#server.clients.timesAll;
   }
 }

@@ -25,7 +25,7 @@ import type { Shards } from "../../sharding/shards.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { LeaderRoute } from "../leader-route.ts";
-import type { Client, Clients, Consumption, WaitEnd } from "../clients.ts";
+import type { Client, Clients, ConsumedTopic, UnblockReason } from "../clients.ts";
 import type { CommandCounts } from "./command-stats.ts";
 import type { KeyGroup } from "./key-groups.ts";
 import type { ReplyValue, ReplyWriter, RespVersion } from "./reply-writer.ts";
@@ -157,7 +157,7 @@ export interface CountedCommand extends SentCommand {
 }
 
 /** A script command that can be tried as a single operation on the given shard. */
-export interface WholeScript {
+export interface SingleShardScript {
   readonly shard: number;
   readonly args: readonly Buffer[];
 }
@@ -169,7 +169,7 @@ export interface CommandRouter {
    */
   run(command: CountedCommand, reply: ReplyWriter): void | Promise<void>;
   /** Runs a script that turned out to need other shards. Resolves with its reply. */
-  spreadScript(call: ScriptCall, whole?: WholeScript): Promise<Buffer>;
+  spreadScript(call: ScriptCall, whole?: SingleShardScript): Promise<Buffer>;
   readonly waits: Shards["waits"];
   /** The shards of the database. A router that only serves stale reads omits this. */
   readonly shards?: Shards;
@@ -205,14 +205,14 @@ export interface RespRouting {
 }
 
 /** Serves the stale reads of READONLY clients from this node's replicas, in a sharded cluster. */
-export interface OldReads {
+export interface RespStaleReads {
   takes(client: RespClient, command: Omit<SentCommand, "name">): boolean;
   /** Runs a command as a stale read if takes() accepts it, and normally otherwise. */
   run: (client: RespClient, ...rest: Parameters<CommandRouter["run"]>) => void | Promise<void>;
 }
 
 /** A placeholder in a connection's output for replies that another process will send. */
-export interface ExpectedReplies {
+export interface ReplyPlaceholder {
   /** Whether some replies have arrived but are waiting behind earlier replies. */
   readonly isHeld: boolean;
   /** Supplies the next `count` replies. */
@@ -280,7 +280,7 @@ export interface RespServer {
   /** Returns the state of the cluster. It is set only on a cluster node. */
   readonly cluster?: (() => ClusterView) | undefined;
   readonly routing: RespRouting | undefined;
-  readonly oldReads?: OldReads | undefined;
+  readonly oldReads?: RespStaleReads | undefined;
   /** Whether this listener serves a single shard, and redirects Redis Cluster clients to others. */
   readonly redirects: boolean;
   /** The log of denied requests. */
@@ -358,7 +358,7 @@ export interface Tracking {
 }
 
 /** A message of PUBLISH or SPUBLISH. */
-export interface Message {
+export interface OutgoingPubSubMessage {
   readonly kind: "channel" | "shard";
   /** The channel name, as a binary string. */
   readonly channel: string;
@@ -371,7 +371,7 @@ export interface ClientConnection {
    * Passes a pub/sub message to the client's own process, which publishes messages in order.
    * Returns false if the message cannot be relayed.
    */
-  relayMessage?(message: Message): boolean;
+  relayMessage?(message: OutgoingPubSubMessage): boolean;
   /** Sends a push message, after all replies that are already queued. */
   push(bytes: Buffer): void;
   /**
@@ -383,7 +383,7 @@ export interface ClientConnection {
    * Reserves the output position of the running command's reply. Reuses the placeholder `last` if
    * nothing was queued after it.
    */
-  expect?(last: ExpectedReplies | undefined): ExpectedReplies;
+  expect?(last: ReplyPlaceholder | undefined): ReplyPlaceholder;
   /** The number of bytes that were written to the socket but are still buffered. */
   readonly socketBytes?: number;
   /** Closes the connection after the pending replies have been sent. */
@@ -399,7 +399,7 @@ export interface ClientConnection {
 }
 
 /** A topic that a client consumes, together with the topic's namespace. */
-export interface NamedConsumption extends Consumption {
+export interface NamespacedConsumedTopic extends ConsumedTopic {
   readonly namespace: string;
 }
 
@@ -436,7 +436,7 @@ export interface RespClient extends Client {
   readonly slot: ConnectionSlot;
   readonly subscriptions: Subscriptions;
   /** The topics that the client is consuming, through EVENT.TAKE or a subscription. */
-  readonly consumes: Set<NamedConsumption>;
+  readonly consumes: Set<NamespacedConsumedTopic>;
   readonly attributes: SessionAttributes;
   tracking: Tracking | undefined;
   router: CommandRouter | undefined;
@@ -450,7 +450,7 @@ export interface RespClient extends Client {
   /** Whether the current command belongs to an EXEC that another process coordinates. */
   isInForwardedExec?: boolean;
   /** Cancels the blocked command. It is set only while a command is blocked. */
-  cancelWait: ((why: WaitEnd) => void) | undefined;
+  cancelWait: ((why: UnblockReason) => void) | undefined;
   /** Switches to this user, in the user's home namespace. */
   become(account: Account): void;
   /** Registers a callback that runs once, at the next RESET, SESSION.CLOSE or disconnect. */

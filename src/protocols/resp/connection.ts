@@ -17,23 +17,23 @@
  * replies (OUTPUT_WAITING_BYTES) and unread pushes (PUSH_BYTES_MAX).
  */
 import { isTracing } from "../../ports/tracing.ts";
-import type { ClientKeeper, ClientSocket } from "../open-port.ts";
+import type { ConnectionHandover, ClientSocket } from "../open-port.ts";
 import { ServedSocket } from "../served-socket.ts";
 import { useSharedReadBuffer } from "../shared-read-buffer.ts";
-import { restoreState, stateOf } from "./client-state.ts";
+import { restoreClientState, saveClientState } from "./client-state.ts";
 import { ConnectedClient } from "./client.ts";
 import { CommandSpans } from "./command-spans.ts";
 import { CommandTimer } from "./command-timer.ts";
-import { admission as admissionOf } from "./command-writes.ts";
-import type { ClientConnection, CommandSpec, ExpectedReplies } from "./command.ts";
-import { dispatch, isRefused } from "./dispatch.ts";
+import { waitForAdmission as admissionOf } from "./command-writes.ts";
+import type { ClientConnection, CommandSpec, ReplyPlaceholder } from "./command.ts";
+import { dispatch, willBeRejected } from "./dispatch.ts";
 import type { Request } from "./dispatch.ts";
-import { isHttp } from "./http-request.ts";
+import { looksLikeHttp } from "./http-request.ts";
 import { LeaderForwarder } from "./leader-forwarder.ts";
 import { LingeringClose } from "./lingering-close.ts";
 import { OutputQueue } from "./output-queue.ts";
-import type { WriteTurn } from "./output-queue.ts";
-import { ProtocolError, RequestParser, requestLimits, strangerLimits } from "./parser.ts";
+import type { WriteScheduler } from "./output-queue.ts";
+import { ProtocolError, RequestParser, requestLimits, unauthenticatedLimits } from "./parser.ts";
 import { errorText } from "./reply-error.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import type { ReplySlab } from "./reply-writer.ts";
@@ -51,8 +51,8 @@ const PUSH_BYTES_MAX = 32 * 1024 * 1024;
 /** The output resources that all connections of a listener share. */
 export interface SharedOutput {
   readonly slab: ReplySlab;
-  readonly turn: WriteTurn;
-  readonly keeper?: ClientKeeper | undefined;
+  readonly turn: WriteScheduler;
+  readonly keeper?: ConnectionHandover | undefined;
 }
 
 export class Connection implements ClientConnection {
@@ -152,7 +152,7 @@ export class Connection implements ClientConnection {
         isClosed: () => this.#isClosed,
       });
     }
-    if (socket.clientState !== undefined) restoreState(this.client, socket.clientState);
+    if (socket.clientState !== undefined) restoreClientState(this.client, socket.clientState);
     this.#reply.version = this.client.version;
   }
 
@@ -184,7 +184,7 @@ export class Connection implements ClientConnection {
     this.#output.whenSent(callback);
   }
 
-  expect(last: ExpectedReplies | undefined): ExpectedReplies {
+  expect(last: ReplyPlaceholder | undefined): ReplyPlaceholder {
     if (this.#reply.length > 0) {
       this.#flushes++;
       this.#flush();
@@ -265,7 +265,7 @@ export class Connection implements ClientConnection {
     this.#executing = true;
     try {
       while (this.#canContinue()) {
-        this.#parser.limits = this.client.authenticated ? requestLimits : strangerLimits;
+        this.#parser.limits = this.client.authenticated ? requestLimits : unauthenticatedLimits;
         if (this.#parser.next()) {
           this.#startCommand();
         } else {
@@ -294,7 +294,7 @@ export class Connection implements ClientConnection {
       this.#lastSpec = this.#server.table.find(name);
     }
     const spec = this.#lastSpec;
-    if (spec === undefined && isHttp(name)) {
+    if (spec === undefined && looksLikeHttp(name)) {
       this.#server.httpWarning.closed(this.client.remoteAddress);
       this.destroy();
       return;
@@ -302,7 +302,7 @@ export class Connection implements ClientConnection {
     const request: Request = { name, spec, args, counts: undefined };
     if (this.#forwarder?.intercept(request) === true) return;
     const admission = spec && admissionOf(this.client, { spec, args });
-    if (admission === undefined || isRefused(this.client, request)) {
+    if (admission === undefined || willBeRejected(this.client, request)) {
       const done = this.#runTimed(request, this.#timer.start(spec));
       if (done !== undefined) this.#wait(done);
       return;
@@ -435,7 +435,7 @@ export class Connection implements ClientConnection {
     if (!this.#closing || this.#waiting) return;
     if (!this.#isUnregistered) {
       this.#isUnregistered = true;
-      if (this.#served.isLeaving) this.#handoverState = stateOf(this.client);
+      if (this.#served.isLeaving) this.#handoverState = saveClientState(this.client);
       this.#server.remove(this.client);
     }
     if (!this.#output.empty || this.#linger.hasStarted) return;

@@ -2,7 +2,7 @@
 import { orUndefined } from "../../base/or-undefined.ts";
 import { databasePath, DATABASES } from "../../models/namespaces/databases.ts";
 import type { SentCommand } from "./command.ts";
-import { int32At, isWord } from "./commands/arguments.ts";
+import { int32At, isKeyword } from "./commands/arguments.ts";
 import { ReplyError } from "./reply-error.ts";
 
 type Command = Omit<SentCommand, "name">;
@@ -18,7 +18,7 @@ export function databaseAt(args: readonly Buffer[], at: number): number {
  */
 export function selectedNamespace({ spec, args }: Command, current: string): string | undefined {
   if (spec.name === "select") return orUndefined(() => databasePath(current, databaseAt(args, 0)));
-  return spec.group === "namespace" && isWord(args[0], "USE") ? args[1]?.toString() : undefined;
+  return spec.group === "namespace" && isKeyword(args[0], "USE") ? args[1]?.toString() : undefined;
 }
 
 /** Returns the databases that a command uses in addition to the selected database. */

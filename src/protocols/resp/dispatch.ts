@@ -11,14 +11,18 @@ import { isOutcomeUnknown } from "../../sharding/links/own-shard.ts";
 import { accessDenial, checkAccess } from "./access.ts";
 import { admitCommand } from "./admit-command.ts";
 import { countItems } from "./command-keys.ts";
-import { checkInTransaction, endQueue, noteFailure } from "./in-transaction.ts";
+import {
+  checkInTransaction,
+  discardMultiQueue,
+  recordTransactionFailure,
+} from "./in-transaction.ts";
 import type { CommandCounts } from "./command-stats.ts";
 import type { CommandSpec, CountedCommand, RespClient } from "./command.ts";
-import { arityError, errorText, isReply, ReplyError } from "./reply-error.ts";
+import { arityError, errorText, isReplyError, ReplyError } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 import { runCommand } from "./run-command.ts";
-import { checkSubcommand, withSecondWord } from "./subcommands.ts";
-import { endIfFailed } from "./transaction-failure.ts";
+import { checkSubcommand, resolveSubcommand } from "./subcommands.ts";
+import { abortOnFatalError } from "./transaction-failure.ts";
 
 /** A parsed request. `spec` is undefined if the command is unknown. */
 export interface Request {
@@ -46,8 +50,8 @@ export function dispatch(
   // Serve the blocked clients that the previous command woke up, before this command runs.
   if (!client.session.isAtomic) client.session.waiters.serve();
   try {
-    const spec = checked(client, request);
-    const command = withSecondWord(spec, request.args);
+    const spec = checkRequest(client, request);
+    const command = resolveSubcommand(spec, request.args);
     client.lastCommand = command;
     if (client.counts.name !== command.name) {
       client.counts = client.server.clients.stats.of(command.name);
@@ -85,7 +89,7 @@ function queueOrRun(
   return router === undefined ? runCommand(client, command, reply) : router.run(command, reply);
 }
 
-interface Failing {
+interface FailureContext {
   readonly request: Request;
   readonly reply: ReplyWriter;
   /** The offset in the writer at which this command's reply starts. */
@@ -94,20 +98,21 @@ interface Failing {
   readonly transaction: InteractiveTransaction | undefined;
 }
 
-function fail(client: RespClient, failing: Failing, error: unknown): void {
+function fail(client: RespClient, failing: FailureContext, error: unknown): void {
   const { request, reply, before, transaction } = failing;
   request.failure = error;
-  if (request.spec !== undefined) noteFailure(client, { spec: request.spec, transaction, error });
+  if (request.spec !== undefined)
+    recordTransactionFailure(client, { spec: request.spec, transaction, error });
   // Disconnect, because no error reply can express that the outcome of a remote write is unknown.
   if (request.spec?.group === "document" && isOutcomeUnknown(error)) client.connection.destroy();
   reply.rewind(before);
   reply.error(errorText(error));
-  if (!isReply(error) && (!isCronosError(error) || error.kind === "internal")) {
+  if (!isReplyError(error) && (!isCronosError(error) || error.kind === "internal")) {
     client.server.onFault(error, request.spec?.name ?? "");
   }
 }
 
-function checked(client: RespClient, { name, spec, args }: Request): CommandSpec {
+function checkRequest(client: RespClient, { name, spec, args }: Request): CommandSpec {
   const refusal = refusalOf(client, spec, args.length + 1);
   try {
     if (refusal !== undefined || spec === undefined) throw refusal ?? unknownCommand(name);
@@ -121,19 +126,19 @@ function checked(client: RespClient, { name, spec, args }: Request): CommandSpec
   } catch (error) {
     client.queue?.refused();
     if (spec !== undefined) {
-      client.server.clients.stats.of(withSecondWord(spec, args).name).rejected++;
+      client.server.clients.stats.of(resolveSubcommand(spec, args).name).rejected++;
     }
     if (spec?.name !== "exec") throw error;
     // An EXEC that is rejected ends the transaction, if there is one.
-    endQueue(client);
-    endIfFailed(client.session.transaction, error);
+    discardMultiQueue(client);
+    abortOnFatalError(client.session.transaction, error);
     const reason = errorText(error).replace(/^[A-Z]+ /, "");
     throw new ReplyError(`EXECABORT Transaction discarded because of: ${reason}`, { cause: error });
   }
 }
 
 /** Whether the command will be rejected anyway, so that it need not wait for admission. */
-export function isRefused(client: RespClient, { spec, args }: Request): boolean {
+export function willBeRejected(client: RespClient, { spec, args }: Request): boolean {
   if (spec === undefined || refusalOf(client, spec, args.length + 1) !== undefined) return true;
   try {
     checkSubcommand(spec, args);

@@ -17,7 +17,7 @@ import type {
   EncodedSubscription,
 } from "../../engine/events/encoded-events.ts";
 import { decodeEvent } from "../../models/events/messages/stored-event.ts";
-import type { NamedConsumption, RespClient } from "./command.ts";
+import type { NamespacedConsumedTopic, RespClient } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import { writeEvent } from "./write-event.ts";
 
@@ -32,7 +32,7 @@ export class EventFeeds {
   readonly #client: RespClient;
   readonly #open = new Map<string, EncodedSubscription>();
   /** The topic and group of each subscription, by subscription name. */
-  readonly #consumed = new Map<string, NamedConsumption>();
+  readonly #consumed = new Map<string, NamespacedConsumedTopic>();
 
   private constructor(client: RespClient) {
     this.#client = client;
@@ -119,7 +119,7 @@ class Feed implements EncodedSubscriber {
     this.#subscription = subscription;
     for (const delivery of this.#early) this.#push(delivery, subscription.subscriptionId);
     this.#early = [];
-    this.#resumeWithRoom();
+    this.#resumeWhenDrained();
   }
 
   deliver(delivery: EncodedDelivery): boolean {
@@ -178,10 +178,10 @@ class Feed implements EncodedSubscriber {
   }
 
   #resumeLater(): void {
-    this.#client.server.clock.after(RESUME_MS, () => this.#resumeWithRoom());
+    this.#client.server.clock.after(RESUME_MS, () => this.#resumeWhenDrained());
   }
 
-  #resumeWithRoom(): void {
+  #resumeWhenDrained(): void {
     if (this.#client.connection.waitingBytes.output > WAITING_BYTES_MAX) this.#resumeLater();
     else this.#subscription?.resume();
   }

@@ -40,7 +40,7 @@ const onDocuments = [updateMany, deleteMany, findOneAndUpdate].map(({ rule, need
 });
 
 /** Maps a lower-case command name to a function that returns the permissions the command needs. */
-export const needsOfCommands: ReadonlyMap<string, Needs> = new Map([
+export const permissionsByCommand: ReadonlyMap<string, Needs> = new Map([
   ...Object.entries(onEvents),
   ...onDocuments,
 ]);

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { respScenario } from "../../../test/support/resp-fixture.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { HttpWarning, isHttp } from "./http-request.ts";
+import { HttpWarning, looksLikeHttp } from "./http-request.ts";
 
-test("isHttp() recognizes the start of an HTTP request", () => {
+test("looksLikeHttp() recognizes the start of an HTTP request", () => {
   const names = ["POST", "Host:", "host", "GET", "posts", ""];
   assert.deepEqual(
-    names.map((name) => isHttp(Buffer.from(name))),
+    names.map((name) => looksLikeHttp(Buffer.from(name))),
     [true, true, false, false, false, false],
   );
 });

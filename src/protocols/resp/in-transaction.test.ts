@@ -4,7 +4,7 @@ import { respDatabase } from "../../../test/support/resp-database.ts";
 import type { CommandSpec } from "./command.ts";
 import { isKeyGroup } from "./key-groups.ts";
 import { commandTable } from "./commands.ts";
-import { decidedNames, transactionRole } from "./in-transaction.ts";
+import { commandsWithExplicitRole, transactionRole } from "./in-transaction.ts";
 
 interface Form {
   readonly name: string;
@@ -31,13 +31,13 @@ const forms: readonly Form[] = [
 test("every command has a transaction role, and the table has no unknown names", () => {
   const names = forms.flatMap(({ name, second }) => [name, `${name}|${second}`]);
   const known = new Set(names.map((name) => name.toLowerCase()));
-  const listed = new Set(decidedNames);
+  const listed = new Set(commandsWithExplicitRole);
   for (const { name, group } of commandTable.all) {
     if (isKeyGroup(group) || group === "zmap" || group === "document") continue;
     assert.ok(listed.has(name.toLowerCase()), `${name} must be in the table of in-transaction.ts`);
   }
   assert.deepEqual(
-    [...decidedNames].filter((name) => !known.has(name)),
+    [...commandsWithExplicitRole].filter((name) => !known.has(name)),
     [],
   );
 });

@@ -16,7 +16,7 @@ import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import type { CommandSpec, RespClient } from "./command.ts";
 import { ReplyError } from "./reply-error.ts";
 import { findSubcommand } from "./subcommands.ts";
-import { endIfFailed, failsTransaction, isSizeLimit } from "./transaction-failure.ts";
+import { abortOnFatalError, failsTransaction, isSizeLimit } from "./transaction-failure.ts";
 
 export type TransactionRole = "part" | "apart" | "own" | "open" | "refused";
 
@@ -54,7 +54,7 @@ const roles: ReadonlyMap<string, TransactionRole> = new Map(
 );
 
 /** The names of all commands that have an explicit role. */
-export const decidedNames: Iterable<string> = roles.keys();
+export const commandsWithExplicitRole: Iterable<string> = roles.keys();
 
 /** Returns the role of a command, or of its subcommand `second`. */
 export function transactionRole(name: string, second?: string): TransactionRole {
@@ -106,17 +106,20 @@ interface Failure {
 }
 
 /** Prevents the commands that follow in a pipeline from committing a part of a transaction. */
-export function noteFailure(client: RespClient, { spec, transaction, error }: Failure): void {
+export function recordTransactionFailure(
+  client: RespClient,
+  { spec, transaction, error }: Failure,
+): void {
   if (!failsTransaction(error)) return;
   // After BEGIN, a client may write until a command is refused for its size, and then commit.
   const isSingle = spec.name !== "exec" && spec.group !== "scripting" && !client.isInForwardedExec;
-  if (!isSingle || !isSizeLimit(error)) endIfFailed(transaction, error);
+  if (!isSingle || !isSizeLimit(error)) abortOnFatalError(transaction, error);
   if (spec.name === "BEGIN") client.hasFailedBegin = true;
   else if (spec.name !== "exec") client.queue?.refused();
-  else if (client.queue !== undefined) endQueue(client);
+  else if (client.queue !== undefined) discardMultiQueue(client);
 }
 
-export function endQueue(client: RespClient): void {
+export function discardMultiQueue(client: RespClient): void {
   client.queue = undefined;
   client.session.unwatch();
   client.router?.unwatch?.();

@@ -24,7 +24,10 @@ export function nodeId(name: string): string {
 }
 
 /** Returns the address that this client connected to. Some clients do not accept an empty host. */
-export function address(client: RespClient): { readonly host: string; readonly port: number } {
+export function localEndpoint(client: RespClient): {
+  readonly host: string;
+  readonly port: number;
+} {
   return addressOf(client.localAddress);
 }
 
@@ -44,7 +47,7 @@ export function knownNodes(client: RespClient): readonly KnownNode[] {
   const view = server.cluster?.();
   if (view === undefined) {
     const alone = { isLeader: true, isSelf: true, index: 0, lagMs: 0 };
-    return [{ id: nodeId(nodeName), ...address(client), ...alone }];
+    return [{ id: nodeId(nodeName), ...localEndpoint(client), ...alone }];
   }
   const nodes = view.nodes.flatMap(({ name, role, addresses, index, lagMs }) => {
     const isSelf = name === nodeName;
@@ -86,7 +89,7 @@ export function knownShards(client: RespClient): readonly KnownShard[] {
     // All nodes of a cluster must report the same ids.
     const id = nodeId(`${host === undefined ? nodeName : `${host}:${port}`}/${shard}`);
     const about = { isLeader: true, isSelf: shard === links.own, index: 0, lagMs: 0 };
-    const node = { id, host: host ?? address(client).host, ...about };
+    const node = { id, host: host ?? localEndpoint(client).host, ...about };
     const own = settled.filter(([, , owner]) => owner === shard);
     const ranges = own.map(([first, last]) => [first, last] as const);
     const nodes = port === undefined ? [] : [{ ...node, port }];

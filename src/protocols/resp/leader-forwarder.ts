@@ -8,7 +8,7 @@ import type { ServedSocket } from "../served-socket.ts";
 import type { RespClient } from "./command.ts";
 import type { Request } from "./dispatch.ts";
 import type { RequestParser } from "./parser.ts";
-import { Relay, requestOf } from "./relay.ts";
+import { LeaderRelay, encodeRequest } from "./relay.ts";
 import { errorText } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
@@ -28,11 +28,11 @@ export interface LeaderForwarderParts {
 export class LeaderForwarder {
   /** Whether the whole connection is being forwarded, so that this server must not close it. */
   ownsConnection = false;
-  readonly #relay: Relay;
+  readonly #relay: LeaderRelay;
   readonly #parts: LeaderForwarderParts;
 
   constructor(leader: LeaderRoute, parts: LeaderForwarderParts) {
-    this.#relay = new Relay(leader);
+    this.#relay = new LeaderRelay(leader);
     this.#parts = parts;
   }
 
@@ -68,7 +68,7 @@ export class LeaderForwarder {
   async #forwardRequest({ name, args }: Request): Promise<void> {
     const { socket, reply, onReply } = this.#parts;
     try {
-      const bytes = await this.#relay.ask(socket, requestOf([name, ...args]));
+      const bytes = await this.#relay.ask(socket, encodeRequest([name, ...args]));
       const before = reply.length;
       reply.raw(bytes);
       onReply(before);
@@ -90,7 +90,7 @@ export class LeaderForwarder {
         connection.destroy();
         return;
       }
-      connection.write(Buffer.concat([requestOf([name, ...args]), parser.takeRest()]));
+      connection.write(Buffer.concat([encodeRequest([name, ...args]), parser.takeRest()]));
       served.pipeTo(connection, client.server.clock);
     } catch (error) {
       this.ownsConnection = false;

@@ -5,7 +5,7 @@ import { acceptConnections } from "../accept-connections.ts";
 import type { AcceptOptions, SocketListener } from "../accept-connections.ts";
 import { Connection } from "./connection.ts";
 import type { RespServer } from "./command.ts";
-import { WriteTurn } from "./output-queue.ts";
+import { WriteScheduler } from "./output-queue.ts";
 import { ReplySlab } from "./reply-writer.ts";
 import { ListeningServer } from "./resp-server.ts";
 import type { RespServerOptions } from "./resp-server.ts";
@@ -24,7 +24,7 @@ export interface RespListener extends SocketListener {
 export async function listenResp(options: RespListenOptions): Promise<RespListener> {
   const server = new ListeningServer(options);
   const { clock } = options;
-  const turn = new WriteTurn((run) => clock.soon(run));
+  const turn = new WriteScheduler((run) => clock.soon(run));
   const output = { slab: new ReplySlab(), turn, keeper: options.openPort?.keeper };
   const listener = await acceptConnections(options, {
     server,

@@ -8,7 +8,7 @@ import { ReadOnlyAccess, readOnlyHint } from "../../engine/auth/read-only.ts";
 import type { Account } from "../../engine/auth/users.ts";
 import { allowedCommands } from "./allowed-commands.ts";
 import { ConnectedClient } from "./client.ts";
-import { admission } from "./command-writes.ts";
+import { waitForAdmission } from "./command-writes.ts";
 import type { ClientConnection, CommandSpec } from "./command.ts";
 import { dispatch } from "./dispatch.ts";
 import type { Request } from "./dispatch.ts";
@@ -18,13 +18,13 @@ import { ReplyError } from "./reply-error.ts";
 import { ReplyWriter } from "./reply-writer.ts";
 import { ListeningServer } from "./resp-server.ts";
 import type { RespServerOptions } from "./resp-server.ts";
-import { noteTime } from "./run-command.ts";
-import { withSecondWord } from "./subcommands.ts";
+import { recordCommandDuration } from "./run-command.ts";
+import { resolveSubcommand } from "./subcommands.ts";
 
 const REPLY_BYTES_MAX = 32 * 1024 * 1024;
 
 /** The commands that need a connection, in addition to blocking and transaction commands. */
-const ofConnections = new RegExp(
+const connectionOnlyCommands = new RegExp(
   "^(?:auth|hello|quit|reset|monitor|readonly|readwrite|[ps]?(?:un)?subscribe|" +
     "(?:event|series)\\.(?:un)?(?:subscribe|stream)|client\\|(?:reply|tracking|caching))$",
 );
@@ -39,7 +39,7 @@ const codes: Readonly<Record<string, ErrorCode>> = {
   TRYAGAIN: "UNAVAILABLE",
 };
 
-export type Words = readonly [name: Buffer, ...args: readonly Buffer[]];
+export type CommandWords = readonly [name: Buffer, ...args: readonly Buffer[]];
 
 export interface CommandCaller {
   /** The caller's account, or undefined for the default user. */
@@ -49,7 +49,7 @@ export interface CommandCaller {
   readonly address: string;
 }
 
-export class LoneCommands {
+export class ConnectionlessCommands {
   readonly #server: ListeningServer;
 
   constructor(options: RespServerOptions) {
@@ -59,33 +59,35 @@ export class LoneCommands {
   /**
    * Runs a command, and resolves once the data it read or wrote is durable. Throws error replies.
    */
-  run(caller: CommandCaller, command: Words): Promise<JsonReply> {
+  run(caller: CommandCaller, command: CommandWords): Promise<JsonReply> {
     this.#check(caller, command);
-    return this.#converse(caller, [command]);
+    return this.#runAll(caller, [command]);
   }
 
   /** Runs the commands between MULTI and EXEC, and returns the list of their replies. */
-  runTogether(caller: CommandCaller, commands: readonly Words[]): Promise<JsonReply> {
+  runTogether(caller: CommandCaller, commands: readonly CommandWords[]): Promise<JsonReply> {
     for (const command of commands) this.#check(caller, command);
-    return this.#converse(caller, [[Buffer.from("MULTI")], ...commands, [Buffer.from("EXEC")]]);
+    return this.#runAll(caller, [[Buffer.from("MULTI")], ...commands, [Buffer.from("EXEC")]]);
   }
 
   /** Returns the names of the commands that a user may run here on at least some keys. */
   allowed(account: Account, namespace: string): readonly string[] {
-    const specs = [...this.#server.table.all].filter((spec) => !isKept(spec));
-    return allowedCommands(account, namespace, specs).filter((name) => !ofConnections.test(name));
+    const specs = [...this.#server.table.all].filter((spec) => !needsConnection(spec));
+    return allowedCommands(account, namespace, specs).filter(
+      (name) => !connectionOnlyCommands.test(name),
+    );
   }
 
-  #check({ account }: CommandCaller, [name, ...args]: Words): void {
+  #check({ account }: CommandCaller, [name, ...args]: CommandWords): void {
     const spec = this.#server.table.find(name);
     if (spec === undefined) return;
-    const full = withSecondWord(spec, args).name.toLowerCase();
+    const full = resolveSubcommand(spec, args).name.toLowerCase();
     // ACL rules cannot distinguish ACL LOG RESET from the read-only ACL LOG.
     const isReset = full === "acl|log" && String(args[1]).toLowerCase() === "reset";
     if (isReset && account?.access instanceof ReadOnlyAccess) {
       throw new CronosError("PERMISSION_DENIED", `ACL LOG RESET is refused: ${readOnlyHint}`);
     }
-    if (!isKept(spec) && !ofConnections.test(full)) return;
+    if (!needsConnection(spec) && !connectionOnlyCommands.test(full)) return;
     const shown = full.replace("|", " ").toUpperCase();
     const instead = spec.group === "transactions" ? "send a list of commands, or use" : "use";
     const text = `Command ${shown} needs a connection: ${instead} the Redis protocol`;
@@ -93,7 +95,7 @@ export class LoneCommands {
   }
 
   /** Runs the commands on a temporary client, and returns the last reply. */
-  async #converse(caller: CommandCaller, commands: readonly Words[]): Promise<JsonReply> {
+  async #runAll(caller: CommandCaller, commands: readonly CommandWords[]): Promise<JsonReply> {
     const sent: ((isSent: boolean) => void)[] = [];
     const client = this.#clientOf(caller, (callback) => sent.push(callback));
     let last: JsonReply = null;
@@ -106,18 +108,19 @@ export class LoneCommands {
     return last;
   }
 
-  async #ask(client: ConnectedClient, [name, ...args]: Words): Promise<JsonReply> {
+  async #ask(client: ConnectedClient, [name, ...args]: CommandWords): Promise<JsonReply> {
     const { table, clock, clients } = this.#server;
     const spec = table.find(name);
     const reply = new ReplyWriter();
     reply.version = 3;
-    if (spec !== undefined) await admission(client, { spec, args });
+    if (spec !== undefined) await waitForAdmission(client, { spec, args });
     const since = clock.monotonic();
     const request: Request = { name, spec, args };
     const running = dispatch(client, request, reply);
     if (running !== undefined) await running;
     clients.counts.commands++;
-    if (spec !== undefined) noteTime(client, { name, spec, args }, clock.monotonic() - since);
+    if (spec !== undefined)
+      recordCommandDuration(client, { name, spec, args }, clock.monotonic() - since);
     await client.session.settled();
     const { failure } = request;
     const cause = failure instanceof ReplyError ? failure.cause : failure;
@@ -155,7 +158,7 @@ export class LoneCommands {
 }
 
 /** Whether the command blocks, or controls a connection's transaction. */
-function isKept({ flags, group }: CommandSpec): boolean {
+function needsConnection({ flags, group }: CommandSpec): boolean {
   return flags.includes("blocking") || group === "transactions";
 }
 

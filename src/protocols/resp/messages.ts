@@ -5,7 +5,7 @@
  * pipeline share one sync. The messages of one connection keep their order.
  */
 import type { PubSub } from "../../engine/keys/pubsub.ts";
-import type { Message, RespClient } from "./command.ts";
+import type { OutgoingPubSubMessage, RespClient } from "./command.ts";
 import { TransactionError } from "./reply-error.ts";
 
 /** The maximum total size of the messages that one transaction publishes. */
@@ -18,7 +18,10 @@ const MESSAGE_OVERHEAD_BYTES = 160;
 const held = new WeakMap<object, number>();
 
 /** Sends the message now or later, and returns the current number of subscribers. */
-export function publish(client: RespClient, message: Message): number | Promise<number> {
+export function publishMessage(
+  client: RespClient,
+  message: OutgoingPubSubMessage,
+): number | Promise<number> {
   const { session, router, server } = client;
   const { transaction, awaited } = session;
   const send = (): void => sendMessage(client, message);
@@ -28,31 +31,38 @@ export function publish(client: RespClient, message: Message): number | Promise<
     }
     session.writeAtCommit((tx) => tx.onDurable(send));
   } else if (router?.deferMessage?.(sizeOf(message), send) !== true) {
-    if (awaited === undefined) return deliver(server.engine.pubsub, message);
+    if (awaited === undefined) return deliverToSubscribers(server.engine.pubsub, message);
     if (hold(awaited, message) > DEFERRED_BYTES_MAX) {
-      return awaited.settled.then(() => deliver(server.engine.pubsub, message));
+      return awaited.settled.then(() => deliverToSubscribers(server.engine.pubsub, message));
     }
     if (awaited.state === "pending") awaited.addHooks([send]);
   }
   return server.engine.pubsub.listeners(message.kind, message.channel);
 }
 
-export function sendMessage({ connection, server }: RespClient, message: Message): void {
-  if (connection.relayMessage?.(message) !== true) deliver(server.engine.pubsub, message);
+export function sendMessage(
+  { connection, server }: RespClient,
+  message: OutgoingPubSubMessage,
+): void {
+  if (connection.relayMessage?.(message) !== true)
+    deliverToSubscribers(server.engine.pubsub, message);
 }
 
-export function deliver(pubsub: PubSub, { kind, channel, payload }: Message): number {
+export function deliverToSubscribers(
+  pubsub: PubSub,
+  { kind, channel, payload }: OutgoingPubSubMessage,
+): number {
   if (kind === "shard") return pubsub.publishShard(channel, payload);
   return pubsub.publish(channel, payload);
 }
 
 /** Adds a message's size to the total for a transaction or record, and returns the new total. */
-function hold(holder: object, message: Message): number {
+function hold(holder: object, message: OutgoingPubSubMessage): number {
   const bytes = (held.get(holder) ?? 0) + sizeOf(message);
   held.set(holder, bytes);
   return bytes;
 }
 
-function sizeOf({ channel, payload }: Message): number {
+function sizeOf({ channel, payload }: OutgoingPubSubMessage): number {
   return channel.length + payload.length + MESSAGE_OVERHEAD_BYTES;
 }

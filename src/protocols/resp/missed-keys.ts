@@ -5,8 +5,8 @@
 import { keyFromBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { findHeader } from "../../models/keys/keys.ts";
-import { optionsOf } from "./access.ts";
-import { keysOf } from "./command-keys.ts";
+import { keyAccessOptions } from "./access.ts";
+import { commandKeys } from "./command-keys.ts";
 import { isKeyGroup } from "./key-groups.ts";
 import type { CommandSpec, RespClient } from "./command.ts";
 
@@ -16,7 +16,7 @@ const silent: ReadonlySet<string> = new Set(["object", "memory"]);
 const readingFirst: ReadonlySet<string> = new Set(["getex", "getdel", "getset", "copy"]);
 
 /** Returns the missing keys among those that the command is about to read. */
-export function keysMissed(
+export function findMissingKeys(
   client: RespClient,
   spec: CommandSpec,
   args: readonly Buffer[],
@@ -29,7 +29,7 @@ export function keysMissed(
   return read.filter((key) => findHeader(view, keys, key) === undefined);
 }
 
-export function tellMissed({ server, session }: RespClient, missed: readonly Key[]): void {
+export function notifyKeyMisses({ server, session }: RespClient, missed: readonly Key[]): void {
   for (const key of missed) {
     const { namespace } = session;
     server.engine.keyspaceEvents.notify({ class: "miss", event: "keymiss", key, namespace });
@@ -39,9 +39,9 @@ export function tellMissed({ server, session }: RespClient, missed: readonly Key
 function keysRead(spec: CommandSpec, args: readonly Buffer[]): readonly Buffer[] {
   const { name, group, flags } = spec;
   if (!isKeyGroup(group)) return [];
-  const keys = keysOf(spec, args);
+  const keys = commandKeys(spec, args);
   if (flags.includes("readonly")) return silent.has(name) ? [] : keys;
   if (name === "bitop") return keys.slice(1);
-  const { getsOld, getsOnly } = optionsOf(name, args);
+  const { getsOld, getsOnly } = keyAccessOptions(name, args);
   return readingFirst.has(name) || getsOld === true || getsOnly === true ? keys.slice(0, 1) : [];
 }

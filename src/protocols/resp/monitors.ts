@@ -81,7 +81,7 @@ export class Monitors {
     const ms = this.#clock.now();
     const time = `${Math.floor(ms / 1_000)}.${String(Math.floor(ms % 1_000)).padStart(3, "0")}000`;
     const words = withoutSecrets([name, ...args])
-      .map(quoted)
+      .map(quoteArgument)
       .join(" ");
     const database = databaseOfPath(namespace);
     const line = Buffer.from(`+${time} [${database} ${address}] ${words}\r\n`, "latin1");
@@ -95,7 +95,7 @@ export class Monitors {
 }
 
 /** Quotes an argument, and escapes unprintable bytes as \xHH. */
-export function quoted(word: Buffer): string {
+export function quoteArgument(word: Buffer): string {
   const more = word.length - SHOWN_BYTES_MAX;
   const shown = more > 0 ? word.subarray(0, SHOWN_BYTES_MAX) : word;
   let text = "";

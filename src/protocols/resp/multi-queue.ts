@@ -11,7 +11,7 @@ import type { CommandQueue, CountedCommand, RespClient } from "./command.ts";
 import { transactionRole } from "./in-transaction.ts";
 import { errorText, TransactionError } from "./reply-error.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
-import { noteTime, runCommand } from "./run-command.ts";
+import { recordCommandDuration, runCommand } from "./run-command.ts";
 import { failsTransaction } from "./transaction-failure.ts";
 
 /** The maximum number of queued commands, and the maximum total size of their arguments. */
@@ -66,7 +66,7 @@ export class MultiQueue implements CommandQueue {
     for (const request of this.#commands) {
       runQueued(client, request, reply);
       const now = clock.monotonic();
-      noteTime(client, request, now - since);
+      recordCommandDuration(client, request, now - since);
       since = now;
     }
   }

@@ -4,14 +4,14 @@
  *
  *   add, addWhen ─▶ entries ─ this and earlier ones ready ─▶ outgoing ─ end of the tick ─▶ socket
  *
- * All connections of a listener write together at the end of the event loop tick (`WriteTurn`).
- * This makes one write per socket and tick, and it avoids waking a sleeping client repeatedly,
- * which costs several times as much as writing to a running client.
+ * All connections of a listener write together at the end of the event loop tick
+ * (`WriteScheduler`). This makes one write per socket and tick, and it avoids waking a sleeping
+ * client repeatedly, which costs several times as much as writing to a running client.
  */
 import type { ClientSocket } from "../open-port.ts";
-import type { ExpectedReplies } from "./command.ts";
+import type { ReplyPlaceholder } from "./command.ts";
 
-class Entry implements ExpectedReplies {
+class Entry implements ReplyPlaceholder {
   /** The reply bytes that have arrived but have not been sent. */
   pieces: Buffer[] = [];
   /** The number of replies that are still missing. */
@@ -45,7 +45,7 @@ export interface OutputListener {
 }
 
 /** Collects the queues that have output, and writes them all at the end of the event loop tick. */
-export class WriteTurn {
+export class WriteScheduler {
   readonly #soon: (run: () => void) => void;
   #queues: OutputQueue[] = [];
 
@@ -68,17 +68,17 @@ export class WriteTurn {
 export class OutputQueue {
   readonly #socket: ClientSocket;
   readonly #listener: OutputListener;
-  readonly #turn: WriteTurn;
+  readonly #scheduler: WriteScheduler;
   readonly #entries: Entry[] = [];
   /** The buffers to write at the end of the tick. */
   readonly #outgoing: Buffer[] = [];
   /** The total size of the waiting entries and the outgoing buffers. */
   #waitingBytes = 0;
-  #curious: ((isSent: boolean) => void)[] = [];
+  #sentCallbacks: ((isSent: boolean) => void)[] = [];
 
-  constructor(socket: ClientSocket, turn: WriteTurn, listener: OutputListener) {
+  constructor(socket: ClientSocket, turn: WriteScheduler, listener: OutputListener) {
     this.#socket = socket;
-    this.#turn = turn;
+    this.#scheduler = turn;
     this.#listener = listener;
     socket.on("drain", listener.onRoom);
   }
@@ -124,7 +124,7 @@ export class OutputQueue {
    * Reserves the position of one reply. Reuses the placeholder `last` if nothing was added after
    * it.
    */
-  expect(last: ExpectedReplies | undefined): ExpectedReplies {
+  expect(last: ReplyPlaceholder | undefined): ReplyPlaceholder {
     let entry = this.#entries.at(-1);
     if (entry === undefined || entry !== last || entry.left === 0) {
       entry = new Entry(this.#filled);
@@ -136,13 +136,13 @@ export class OutputQueue {
 
   /** Calls back with whether all output added up to the end of this tick was sent. */
   whenSent(callback: (isSent: boolean) => void): void {
-    this.#curious.push(callback);
+    this.#sentCallbacks.push(callback);
   }
 
   /** Handles the closing of the socket, and reports the remaining output as unsent. */
   ended(): void {
     this.#socket.off("drain", this.#listener.onRoom);
-    for (const callback of this.#curious.splice(0)) callback(false);
+    for (const callback of this.#sentCallbacks.splice(0)) callback(false);
   }
 
   /** Writes the outgoing buffers to the socket. This runs at the end of the tick. */
@@ -166,8 +166,8 @@ export class OutputQueue {
 
   /** Returns a write callback that completes the pending whenSent() calls, if any are due. */
   #onWritten(): ((error?: Error | null) => void) | undefined {
-    if (this.#curious.length === 0 || this.#entries.length > 0) return undefined;
-    const callbacks = this.#curious.splice(0);
+    if (this.#sentCallbacks.length === 0 || this.#entries.length > 0) return undefined;
+    const callbacks = this.#sentCallbacks.splice(0);
     return (error) => {
       for (const callback of callbacks) callback(error === undefined || error === null);
     };
@@ -184,6 +184,6 @@ export class OutputQueue {
   };
 
   #send(bytes: Buffer): void {
-    if (this.#outgoing.push(bytes) === 1) this.#turn.add(this);
+    if (this.#outgoing.push(bytes) === 1) this.#scheduler.add(this);
   }
 }

@@ -38,7 +38,7 @@ export const requestLimits: RequestLimits = Object.freeze({
 });
 
 /** The limits before authentication, which are the same as in Redis. */
-export const strangerLimits: RequestLimits = Object.freeze({
+export const unauthenticatedLimits: RequestLimits = Object.freeze({
   ...requestLimits,
   arguments: 10,
   bulkBytes: 16 * 1024,

@@ -4,7 +4,7 @@ import {
   unimplementedCategories,
   unimplementedCommands,
 } from "../../engine/auth/absent-commands.ts";
-import { ruleCategoriesOf, withSecondWords } from "./categories.ts";
+import { ruleCategoriesOf, commandsAndSubcommands } from "./categories.ts";
 import { commandTable } from "./commands.ts";
 import {
   redisCategoriesByCommand,
@@ -21,7 +21,7 @@ test("redisCategoriesByCommand uses only valid categories, and marks each comman
 });
 
 test("the commands and categories listed as absent are not implemented", () => {
-  const all = withSecondWords(commandTable);
+  const all = commandsAndSubcommands(commandTable);
   assert.deepEqual(
     all.filter(({ name }) => unimplementedCommands.has(name.toLowerCase())),
     [],

@@ -10,7 +10,7 @@ import { keySlot } from "../../base/crc16.ts";
 import { serializableEndpoints } from "../../cluster/node-stream.ts";
 import type { ConnectionEnds, LeaderRoute } from "../leader-route.ts";
 import type { RelayedConnection } from "../open-port.ts";
-import { keysOf } from "./command-keys.ts";
+import { commandKeys } from "./command-keys.ts";
 import type { CommandSpec, RespClient, SentCommand } from "./command.ts";
 import type { Request } from "./dispatch.ts";
 import { ReplyError } from "./reply-error.ts";
@@ -29,9 +29,9 @@ const repeated = new Set(["hello", "auth", "select", "client"]);
 const clusterMaps = new Set(["slots", "shards", "nodes"]);
 
 /** Signals that a stale read must be forwarded to the leader. Clients never see this error. */
-export const notInCopy = new ReplyError("TRYAGAIN This node cannot answer it now");
+export const replicaCannotAnswerError = new ReplyError("TRYAGAIN This node cannot answer it now");
 
-export class Relay {
+export class LeaderRelay {
   readonly #leader: LeaderRoute;
   /** The requests to replay, keyed by command and subcommand, in the order of their last use. */
   readonly #repeat = new Map<string, Buffer>();
@@ -65,7 +65,7 @@ export class Relay {
       this.#leader.refresh(spec.group === "event" ? "all" : "keys");
       return true;
     }
-    const [key] = keysOf(spec, args);
+    const [key] = commandKeys(spec, args);
     const { address } = this.#leader;
     if (key === undefined || address === undefined || isPartial) return false;
     if (!client.readsOld && !this.#knowsCluster) return false;
@@ -93,7 +93,7 @@ export class Relay {
    * Whether a failed request must be retried on the leader. A login is, since the user may be new.
    */
   isForLeader({ spec, args, failure }: Request): boolean {
-    if (failure === notInCopy) return true;
+    if (failure === replicaCannotAnswerError) return true;
     return spec?.name === "auth" || (spec?.name === "hello" && args.length > 1);
   }
 
@@ -109,7 +109,7 @@ export class Relay {
     if (!repeated.has(name)) return;
     const key = name === "client" ? `${name} ${second} ${args.length > 2 ? args[1] : ""}` : name;
     this.#repeat.delete(key);
-    this.#repeat.set(key, requestOf([Buffer.from(name), ...args]));
+    this.#repeat.set(key, encodeRequest([Buffer.from(name), ...args]));
     if (name !== "select") return;
     for (const [each, request] of this.#repeat) {
       this.#selection.delete(each);
@@ -135,7 +135,7 @@ function isInCopies(client: RespClient, command: Omit<SentCommand, "name">): boo
 }
 
 /** Encodes a command and its arguments as a RESP request. */
-export function requestOf(words: readonly Buffer[]): Buffer {
+export function encodeRequest(words: readonly Buffer[]): Buffer {
   const parts = words.flatMap((word) => {
     return [Buffer.from(`$${word.length}\r\n`), word, Buffer.from("\r\n")];
   });

@@ -32,13 +32,13 @@ const words: Partial<Readonly<Record<ErrorCode, string>>> = {
 };
 
 /** Whether the error's message can be sent verbatim as the reply. */
-export function isReply(thrown: unknown): thrown is ReplyError | KeyError {
+export function isReplyError(thrown: unknown): thrown is ReplyError | KeyError {
   return thrown instanceof ReplyError || thrown instanceof KeyError;
 }
 
 /** Returns the text of the error reply for any thrown value. */
 export function errorText(thrown: unknown): string {
-  if (isReply(thrown)) return thrown.message;
+  if (isReplyError(thrown)) return thrown.message;
   const error = toCronosError(thrown);
   const { code, message, details } = error;
   // OOM is the prefix that Redis uses when it reaches its memory limit.
@@ -54,7 +54,7 @@ export function syntaxError(): ReplyError {
   return new ReplyError("ERR syntax error");
 }
 
-export function notAnInteger(): ReplyError {
+export function notAnIntegerError(): ReplyError {
   return new ReplyError("ERR value is not an integer or out of range");
 }
 

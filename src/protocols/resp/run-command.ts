@@ -2,12 +2,12 @@
  * Runs a command that has passed its checks, directly or from a MULTI queue. It also updates
  * statistics, MONITOR and client tracking, which cost almost nothing while they are unused.
  */
-import { keysMissed, tellMissed } from "./missed-keys.ts";
+import { findMissingKeys, notifyKeyMisses } from "./missed-keys.ts";
 import type { CountedCommand, RespClient, SentCommand } from "./command.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
 /** The sampling interval for timing fast commands. The first command of a chunk is always timed. */
-export const TIMED_EVERY = 16;
+export const TIMING_SAMPLE_INTERVAL = 16;
 
 export function runCommand(
   client: RespClient,
@@ -16,7 +16,7 @@ export function runCommand(
 ): void | Promise<void> {
   const { spec, args, run } = command;
   const tellsMisses = client.server.engine.keyspaceEvents.tellsMisses && run === undefined;
-  const missed = tellsMisses ? keysMissed(client, spec, args) : undefined;
+  const missed = tellsMisses ? findMissingKeys(client, spec, args) : undefined;
   let done: void | Promise<void>;
   try {
     done = run === undefined ? spec.handler(client, args, reply) : run();
@@ -24,7 +24,7 @@ export function runCommand(
     failed(client, command);
     throw error;
   }
-  if (missed !== undefined) tellMissed(client, missed);
+  if (missed !== undefined) notifyKeyMisses(client, missed);
   if (done === undefined) return ended(client, command);
   return done.then(
     () => ended(client, command),
@@ -55,7 +55,7 @@ function failed(client: RespClient, command: CountedCommand): void {
  * Records the duration of the last command, if one ran. EXEC stays out of the slow log, because its
  * commands are logged individually.
  */
-export function noteTime(client: RespClient, command: SentCommand, ms: number): void {
+export function recordCommandDuration(client: RespClient, command: SentCommand, ms: number): void {
   const {
     ran,
     server: { clients },

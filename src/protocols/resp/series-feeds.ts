@@ -65,7 +65,7 @@ export class SeriesFeeds {
       for await (const item of items) {
         if (!this.#open.has(name)) return;
         this.#push(name, item);
-        await this.#room(name);
+        await this.#waitForDrain(name);
       }
     } catch (thrown) {
       reason = toCronosError(thrown).message;
@@ -89,7 +89,7 @@ export class SeriesFeeds {
     this.#send();
   }
 
-  async #room(name: string): Promise<void> {
+  async #waitForDrain(name: string): Promise<void> {
     const { connection, server } = this.#client;
     while (this.#open.has(name) && connection.waitingBytes.output > WAITING_BYTES_MAX) {
       await sleep(server.clock, RESUME_MS);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { CommandSpec } from "./command.ts";
-import { asCommand, checkSubcommand, findSubcommand, helpShape } from "./subcommands.ts";
+import { subcommandSpec, checkSubcommand, findSubcommand, helpSubcommand } from "./subcommands.ts";
 
 const spec: CommandSpec = {
   name: "thing",
@@ -31,8 +31,8 @@ test("checkSubcommand() requires a known subcommand with the right arity", () =>
   assert.throws(check("help", "x"), /wrong number of arguments for 'thing\|help' command/);
 });
 
-test("asCommand() describes a subcommand as a command", () => {
-  const shape = findSubcommand(spec, Buffer.from("Get")) ?? helpShape;
-  const { name, arity, flags, group } = asCommand(spec, shape);
+test("subcommandSpec() describes a subcommand as a command", () => {
+  const shape = findSubcommand(spec, Buffer.from("Get")) ?? helpSubcommand;
+  const { name, arity, flags, group } = subcommandSpec(spec, shape);
   assert.deepEqual([name, arity, flags, group], ["thing|get", 3, ["readonly"], "server"]);
 });

@@ -14,7 +14,7 @@ interface SubcommandRow extends Omit<SubcommandShape, "name"> {
 export type Subcommands = Readonly<Record<string, SubcommandRow>>;
 
 /** The HELP subcommand, which every command with subcommands has. */
-export const helpShape: SubcommandShape = {
+export const helpSubcommand: SubcommandShape = {
   name: "help",
   arity: 2,
   summary: "Prints this help",
@@ -27,11 +27,11 @@ export function findSubcommand(
   second: Buffer,
 ): SubcommandShape | undefined {
   const name = second.toString("latin1").toLowerCase();
-  return name === "help" ? helpShape : subcommands?.find((each) => each.name === name);
+  return name === "help" ? helpSubcommand : subcommands?.find((each) => each.name === name);
 }
 
 /** Returns a CommandSpec for a subcommand, with a name such as `object|encoding`. */
-export function asCommand(spec: CommandSpec, shape: SubcommandShape): CommandSpec {
+export function subcommandSpec(spec: CommandSpec, shape: SubcommandShape): CommandSpec {
   const { group, since, handler, name, flags } = spec;
   return { group, since, handler, flags, ...shape, name: `${name.toLowerCase()}|${shape.name}` };
 }
@@ -39,10 +39,10 @@ export function asCommand(spec: CommandSpec, shape: SubcommandShape): CommandSpe
 /**
  * Returns the spec of the request's subcommand, or `spec` itself if there is no valid subcommand.
  */
-export function withSecondWord(spec: CommandSpec, [second]: readonly Buffer[]): CommandSpec {
+export function resolveSubcommand(spec: CommandSpec, [second]: readonly Buffer[]): CommandSpec {
   if (spec.subcommands === undefined || second === undefined) return spec;
   const shape = findSubcommand(spec, second);
-  return shape === undefined ? spec : asCommand(spec, shape);
+  return shape === undefined ? spec : subcommandSpec(spec, shape);
 }
 
 /** Throws unless the command has the subcommand, and the number of arguments is right. */

@@ -11,7 +11,7 @@ import { KeyLimitError } from "../../models/keys/key-error.ts";
 import { mongoCodeOf, mongoCodes } from "../../mql/mql-error.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { unknownToAborted } from "../../sharding/links/own-shard.ts";
-import { isReply, ReplyError, TransactionError } from "./reply-error.ts";
+import { isReplyError, ReplyError, TransactionError } from "./reply-error.ts";
 
 /** MongoDB's code for a result of `distinct` above 16 MB. It has no name. */
 const DISTINCT_TOO_LARGE = 17_217;
@@ -35,7 +35,8 @@ const failureCodes: ReadonlySet<string | undefined> = new Set([
 ]);
 
 export function failsTransaction(error: unknown): boolean {
-  if (isReply(error)) return error instanceof TransactionError || error instanceof KeyLimitError;
+  if (isReplyError(error))
+    return error instanceof TransactionError || error instanceof KeyLimitError;
   if (!isCronosError(error) || error.kind !== "request" || error.code === "TOO_LARGE") return true;
   if (error.details["failsTransaction"] === true) return true;
   return error.details["isLimit"] === true || documentLimits.has(mongoCodeOf(error));
@@ -45,12 +46,15 @@ export function failsTransaction(error: unknown): boolean {
  * Whether an error that aborts transactions was caused by the request rather than by the server.
  */
 export function isSizeLimit(error: unknown): boolean {
-  if (isReply(error)) return !failureCodes.has(error.message.split(" ", 1)[0]);
+  if (isReplyError(error)) return !failureCodes.has(error.message.split(" ", 1)[0]);
   return isCronosError(error) && error.kind === "request";
 }
 
 /** Rolls the transaction back if the error aborts it. Its later commands then return the error. */
-export function endIfFailed(transaction: InteractiveTransaction | undefined, error: unknown): void {
+export function abortOnFatalError(
+  transaction: InteractiveTransaction | undefined,
+  error: unknown,
+): void {
   if (failsTransaction(error)) transaction?.end(portableError(unknownToAborted(error)));
 }
 
@@ -59,7 +63,7 @@ export function endIfFailed(transaction: InteractiveTransaction | undefined, err
  * It keeps the reply text, and whether the error aborts transactions.
  */
 export function portableError(error: unknown): CronosError {
-  if (!isReply(error)) return toCronosError(error);
+  if (!isReplyError(error)) return toCronosError(error);
   const [word, ...rest] = error.message.split(" ");
   const details = { word, reply: rest.join(" "), failsTransaction: failsTransaction(error) };
   return new CronosError("INVALID_ARGUMENT", error.message, { details });

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Words } from "./words.ts";
+import { ArgumentReader } from "./words.ts";
 
-function words(text: string): Words {
-  return new Words(text.split(" ").map((word) => Buffer.from(word)));
+function words(text: string): ArgumentReader {
+  return new ArgumentReader(text.split(" ").map((word) => Buffer.from(word)));
 }
 
-test("Words reads one argument after another", () => {
+test("ArgumentReader reads one argument after another", () => {
   const read = words("a meta 12 -3");
   assert.equal(read.text(), "a");
   assert.equal(read.isWord("AT"), false);
@@ -15,19 +15,19 @@ test("Words reads one argument after another", () => {
   assert.throws(() => read.text(), /ERR syntax error/);
 });
 
-test("Words refuses text that is not UTF-8", () => {
-  const read = new Words([Buffer.from([0x61, 0xff]), Buffer.from("ü")]);
+test("ArgumentReader refuses text that is not UTF-8", () => {
+  const read = new ArgumentReader([Buffer.from([0x61, 0xff]), Buffer.from("ü")]);
   assert.throws(() => read.text(), /ERR text must be UTF-8/);
   assert.equal(read.text(), "ü");
 });
 
-test("Words rejects invalid integers", () => {
+test("ArgumentReader rejects invalid integers", () => {
   for (const text of ["1.5", "x", "", "99999999999999999999", "1e3"]) {
     assert.throws(() => words(text).integer(), /not an integer/);
   }
 });
 
-test("Words.options() takes each name once, with a value", () => {
+test("ArgumentReader.options() takes each name once, with a value", () => {
   const options = words("limit 5 FROM x").options(["LIMIT", "FROM"]);
   assert.deepEqual(
     [options.integer("LIMIT"), options.text("FROM"), options.text("TO")],

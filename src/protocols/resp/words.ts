@@ -2,10 +2,10 @@
  * Reads the arguments of a command one after another.
  */
 import { isUtf8 } from "node:buffer";
-import { isWord } from "./commands/arguments.ts";
-import { notAnInteger, ReplyError, syntaxError } from "./reply-error.ts";
+import { isKeyword } from "./commands/arguments.ts";
+import { notAnIntegerError, ReplyError, syntaxError } from "./reply-error.ts";
 
-export class Words {
+export class ArgumentReader {
   readonly #args: readonly Buffer[];
   #at = 0;
 
@@ -38,34 +38,34 @@ export class Words {
   integer(): number {
     const word = this.bytes().toString("latin1");
     const value = Number(word);
-    if (!/^-?\d{1,16}$/.test(word) || !Number.isSafeInteger(value)) throw notAnInteger();
+    if (!/^-?\d{1,16}$/.test(word) || !Number.isSafeInteger(value)) throw notAnIntegerError();
     return value;
   }
 
   /** Consumes the next argument if it equals the keyword, ignoring case. Returns whether it did. */
   isWord(word: string): boolean {
-    if (!isWord(this.#args[this.#at], word)) return false;
+    if (!isKeyword(this.#args[this.#at], word)) return false;
     this.#at++;
     return true;
   }
 
   /** Reads all remaining arguments as NAME value pairs. Each name may appear at most once. */
-  options(names: readonly string[]): Options {
-    const found = new Map<string, Words>();
+  options(names: readonly string[]): ParsedCommandOptions {
+    const found = new Map<string, ArgumentReader>();
     while (this.left > 0) {
       const name = this.bytes().toString("latin1").toUpperCase();
       if (!names.includes(name) || found.has(name) || this.left === 0) throw syntaxError();
-      found.set(name, new Words([this.bytes()]));
+      found.set(name, new ArgumentReader([this.bytes()]));
     }
-    return new Options(found);
+    return new ParsedCommandOptions(found);
   }
 }
 
 /** The parsed options of a command, indexed by name. */
-export class Options {
-  readonly #found: ReadonlyMap<string, Words>;
+export class ParsedCommandOptions {
+  readonly #found: ReadonlyMap<string, ArgumentReader>;
 
-  constructor(found: ReadonlyMap<string, Words>) {
+  constructor(found: ReadonlyMap<string, ArgumentReader>) {
     this.#found = found;
   }
 

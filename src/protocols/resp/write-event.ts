@@ -3,7 +3,7 @@ import type { StoredEvent } from "../../engine/events/events-api.ts";
 import type { ReplyWriter } from "./reply-writer.ts";
 
 /** Writes a map entry with an integer value. */
-export function writeEntry(reply: ReplyWriter, name: string, value: number): void {
+export function writeIntegerEntry(reply: ReplyWriter, name: string, value: number): void {
   reply.text(name);
   reply.integer(value);
 }
@@ -16,7 +16,7 @@ export function writeEvent(reply: ReplyWriter, event: StoredEvent): void {
   reply.text(event.topic);
   reply.text("id");
   reply.text(event.id);
-  writeEntry(reply, "at", event.at);
+  writeIntegerEntry(reply, "at", event.at);
   reply.text("payload");
   reply.bulk(event.payload);
   reply.text("meta");
@@ -26,8 +26,8 @@ export function writeEvent(reply: ReplyWriter, event: StoredEvent): void {
     reply.text(key);
     reply.text(value);
   }
-  writeEntry(reply, "created_at", event.createdAt);
-  writeEntry(reply, "partition", event.partition);
-  writeEntry(reply, "offset", event.offset);
-  if (priority !== 0) writeEntry(reply, "priority", priority);
+  writeIntegerEntry(reply, "created_at", event.createdAt);
+  writeIntegerEntry(reply, "partition", event.partition);
+  writeIntegerEntry(reply, "offset", event.offset);
+  if (priority !== 0) writeIntegerEntry(reply, "priority", priority);
 }

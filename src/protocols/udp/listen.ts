@@ -58,11 +58,11 @@ export interface UdpCounts {
 export class UdpListener {
   readonly #options: UdpOptions;
   readonly #socket: Socket;
-  #gathered: Buffer[] = [];
-  #gatheredBytes = 0;
+  #batch: Buffer[] = [];
+  #batchBytes = 0;
   #timer: Timer | undefined;
   /** The time at which an exceeded limit was last reported, in monotonic milliseconds. */
-  #toldAt = -Infinity;
+  #reportedAt = -Infinity;
   #writing: Promise<void> | undefined;
   #counts = { datagrams: 0, points: 0, datagramsDropped: 0, pointsDropped: 0 };
 
@@ -102,7 +102,7 @@ export class UdpListener {
     this.#socket.close();
     await closed;
     this.#timer?.cancel();
-    while (this.#gathered.length > 0 || this.#writing !== undefined) {
+    while (this.#batch.length > 0 || this.#writing !== undefined) {
       this.#flush();
       await this.#writing;
     }
@@ -112,14 +112,14 @@ export class UdpListener {
     this.#counts.datagrams++;
     const datagram = this.#plain(received);
     if (datagram === undefined) return;
-    if (this.#gatheredBytes + datagram.length > WAITING_BYTES_MAX) {
+    if (this.#batchBytes + datagram.length > WAITING_BYTES_MAX) {
       this.#counts.datagramsDropped++;
       return;
     }
     if (!this.#isAdmitted(datagram)) return;
-    this.#gathered.push(datagram);
-    this.#gatheredBytes += datagram.length + 1;
-    if (this.#gatheredBytes >= BATCH_BYTES) this.#flush();
+    this.#batch.push(datagram);
+    this.#batchBytes += datagram.length + 1;
+    if (this.#batchBytes >= BATCH_BYTES) this.#flush();
     else this.#timer ??= this.#options.clock.after(BATCH_MS, () => this.#flush());
   }
 
@@ -131,8 +131,8 @@ export class UdpListener {
     } catch (error) {
       if (!isCronosError(error, "LIMIT_EXCEEDED")) throw error;
       this.#counts.datagramsDropped++;
-      if (clock.monotonic() - this.#toldAt >= BATCH_MS) {
-        this.#toldAt = clock.monotonic();
+      if (clock.monotonic() - this.#reportedAt >= BATCH_MS) {
+        this.#reportedAt = clock.monotonic();
         onDropped(error.message);
       }
       return false;
@@ -160,14 +160,14 @@ export class UdpListener {
   #flush(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    if (this.#writing !== undefined || this.#gathered.length === 0) return;
-    const datagrams = this.#gathered;
-    this.#gathered = [];
-    this.#gatheredBytes = 0;
+    if (this.#writing !== undefined || this.#batch.length === 0) return;
+    const datagrams = this.#batch;
+    this.#batch = [];
+    this.#batchBytes = 0;
     this.#writing = this.#write(datagrams).finally(() => {
       this.#writing = undefined;
-      if (this.#gatheredBytes >= BATCH_BYTES) this.#flush();
-      else if (this.#gathered.length > 0) {
+      if (this.#batchBytes >= BATCH_BYTES) this.#flush();
+      else if (this.#batch.length > 0) {
         this.#timer ??= this.#options.clock.after(BATCH_MS, () => this.#flush());
       }
     });

@@ -9,7 +9,7 @@ import { createSecureContext } from "node:tls";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { plainBytes } from "../../base/plain-text.ts";
-import type { TlsContent } from "../../protocols/tls-port.ts";
+import type { TlsCredentials } from "../../protocols/tls-port.ts";
 import type { ClientTlsFiles, TlsFiles } from "./server-config.ts";
 
 /**
@@ -17,7 +17,7 @@ import type { ClientTlsFiles, TlsFiles } from "./server-config.ts";
  * valid.
  */
 export interface CheckedTls {
-  readonly content: TlsContent;
+  readonly content: TlsCredentials;
   readonly validFrom: number;
   readonly validTo: number;
 }
@@ -138,7 +138,7 @@ function checkPair(
 }
 
 /** Throws if the TLS library rejects the content, for example because the key is too short. */
-function checkContext(content: TlsContent, own: PemFile): void {
+function checkContext(content: TlsCredentials, own: PemFile): void {
   attempt(own, () => createSecureContext(content));
 }
 

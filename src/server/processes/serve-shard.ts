@@ -2,7 +2,7 @@
 import { RelayLink } from "../../protocols/mongo/relay-link.ts";
 import { Shards } from "../../sharding/shards.ts";
 import type { ShardEngine, ShardsOptions } from "../../sharding/shards.ts";
-import type { OldReads } from "../../protocols/resp/command.ts";
+import type { RespStaleReads } from "../../protocols/resp/command.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
 import type { RespListenOptions } from "../../protocols/resp/listen.ts";
@@ -25,7 +25,7 @@ export interface ServedShard {
   readonly shards: Shards;
   readonly routing: Routing;
   /** The service for stale reads. It is set only on a cluster node. */
-  readonly oldReads?: OldReads | undefined;
+  readonly oldReads?: RespStaleReads | undefined;
   readonly reports: FrontReports;
   readonly relayLink: RelayLink;
   readonly port: number | undefined;

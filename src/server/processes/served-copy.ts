@@ -5,16 +5,16 @@ import { NodeReplicas } from "../../sharding/copies/node-copies.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { RealNetwork } from "../../ports/real-network.ts";
 import { Clients } from "../../protocols/clients.ts";
-import type { OldReads } from "../../protocols/resp/command.ts";
+import type { RespStaleReads } from "../../protocols/resp/command.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
-import { CopyReads } from "../../protocols/resp/routing/old-reads.ts";
+import { RespReplicaReads } from "../../protocols/resp/routing/old-reads.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import { commandParts } from "../listeners.ts";
 import type { ServerParts } from "../server.ts";
 import type { ShardPlace } from "./messages.ts";
 
 export interface ServedCopy {
-  readonly oldReads: OldReads;
+  readonly oldReads: RespStaleReads;
   /** Prepares the node's replicas for a stale read. See NodeReplicas.show(). */
   show(): Promise<boolean>;
   /** Stops serving the replica. Call this before closing its database. */
@@ -41,7 +41,7 @@ export function copyServer(
     });
     const resp = commandParts({ engine, clock, log, clients, config, configNow: () => config });
     const refresh = (): void => engine.refresh("keys");
-    const oldReads = new CopyReads(copies, { ...resp, table: commandTable }, refresh);
+    const oldReads = new RespReplicaReads(copies, { ...resp, table: commandTable }, refresh);
     // Closing a listener removes the socket file, so that must finish before the next listener
     // starts.
     last?.close();

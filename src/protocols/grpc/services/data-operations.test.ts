@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { eventOperationsByAclName } from "../../../engine/operations/event-operations.ts";
 import { categoriesOf } from "../../resp/categories.ts";
 import { commandTable } from "../../resp/commands.ts";
-import { asCommand } from "../../resp/subcommands.ts";
+import { subcommandSpec } from "../../resp/subcommands.ts";
 import { dataOperations } from "./data-operations.ts";
 
 test("dataOperations: each names a RESP command, with its categories and write flag", () => {
@@ -15,7 +15,7 @@ test("dataOperations: each names a RESP command, with its categories and write f
     assert.ok(found !== undefined, name);
     const shape = found.subcommands?.find((each) => each.name === second);
     if (second !== undefined) assert.ok(shape !== undefined, name);
-    const spec = shape === undefined ? found : asCommand(found, shape);
+    const spec = shape === undefined ? found : subcommandSpec(found, shape);
     assert.deepEqual(categories.toSorted(), categoriesOf(spec).toSorted(), name);
     assert.equal(spec.flags.includes("write"), operation.writes([]), name);
   }

@@ -22,8 +22,8 @@ import type { UserChange, Users } from "../../../engine/auth/users.ts";
 import type { Limits } from "../../../engine/limits/limits.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { InteractiveTransaction } from "../../../shard/interactive.ts";
-import { endTransaction } from "../../clients.ts";
-import type { Client, Clients, Consumption } from "../../clients.ts";
+import { abortIfPermissionsLost } from "../../clients.ts";
+import type { Client, Clients, ConsumedTopic } from "../../clients.ts";
 import { CallLimits } from "./call-limits.ts";
 import { statusOf } from "../messages/grpc-status.ts";
 import { calledNamespace } from "./namespace-handlers.ts";
@@ -165,7 +165,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
     return this.holder?.transaction;
   }
 
-  get consumes(): readonly Consumption[] {
+  get consumes(): readonly ConsumedTopic[] {
     const topic = this.#said("topic");
     if (this.#method !== "Subscribe" || topic === undefined) return [];
     return [{ topic, group: this.#said("consumer_group") }];
@@ -193,7 +193,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
     } else if (this.#isToBeginAnew(change)) {
       this.#endWith(status.UNAVAILABLE, "Permissions of the user have changed: call again");
     } else {
-      endTransaction(this.transaction, change);
+      abortIfPermissionsLost(this.transaction, change);
     }
   }
 

@@ -2,7 +2,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import { invalid } from "../../../base/invalid-argument.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
-import type { Words } from "../../resp/lone-commands.ts";
+import type { CommandWords } from "../../resp/lone-commands.ts";
 import { base64Bytes } from "../event-json.ts";
 import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import { anything, array, object } from "../schema.ts";
@@ -51,7 +51,7 @@ const runCommand = route({
 
 export const commandRoutes = routeGroup("Commands", { runCommand });
 
-function wordsOf(command: unknown, field: string): Words {
+function wordsOf(command: unknown, field: string): CommandWords {
   const isList = Array.isArray(command) && command.length <= WORDS_MAX;
   const given: readonly unknown[] = isList ? command : [];
   const [name, ...args] = given.map((word, at) => bytesOf(word, `${field}.${at}`));

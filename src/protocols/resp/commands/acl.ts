@@ -13,27 +13,27 @@ import { describeAccess, describeRoles, describeKeyRule } from "../../../engine/
 import type { AclCommandCatalog } from "../../../engine/auth/rules.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { topicAccessRequests } from "../../../engine/operations/guarded-events.ts";
-import { denialOf, takesFirstArgument } from "../access.ts";
+import { findCommandDenial, supportsFirstArgumentRules } from "../access.ts";
 import {
   allCategories,
   categoriesOf,
   isRuleCategory,
   ruleCategoriesOf,
-  withSecondWords,
+  commandsAndSubcommands,
 } from "../categories.ts";
 import { unknownClientLine } from "../client-line.ts";
 import type { CommandLookup, RespClient } from "../command.ts";
-import { arityError, notAnInteger, ReplyError } from "../reply-error.ts";
+import { arityError, notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
-  asCommand,
+  subcommandSpec,
   checkSubcommand,
   findSubcommand,
   tooManyArguments,
   withSubcommands,
 } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
-import { argumentAt, family, integerAt, isWord, keyAt } from "./arguments.ts";
+import { argumentAt, defineCommands, integerAt, isKeyword, keyAt } from "./arguments.ts";
 
 const PASSWORD_BITS = 256;
 const PASSWORD_BITS_MAX = 4096;
@@ -114,7 +114,7 @@ const subcommands: Subcommands = {
   },
 };
 
-export const aclCommands = family(
+export const aclCommands = defineCommands(
   { group: "server" },
   {
     acl: {
@@ -137,7 +137,7 @@ function ruleNames(table: CommandLookup): AclCommandCatalog {
     isCategory: (name) => isRuleCategory(name, table),
     takesFirstArgument: (name) => {
       const spec = table.find(Buffer.from(name, "latin1"));
-      return spec !== undefined && takesFirstArgument(spec);
+      return spec !== undefined && supportsFirstArgumentRules(spec);
     },
     isWithin: (name, category) => {
       // @observe never replaces a command rule, because only the command rule grants access to
@@ -160,9 +160,10 @@ function categoriesNamed(name: string, table: CommandLookup): readonly (readonly
   const [command = "", subcommand, more] = name.split("|");
   const spec = table.find(Buffer.from(command, "latin1"));
   if (spec === undefined || more !== undefined) return [];
-  if (subcommand === undefined) return withSecondWords({ all: [spec] }).map(ruleCategoriesOf);
+  if (subcommand === undefined)
+    return commandsAndSubcommands({ all: [spec] }).map(ruleCategoriesOf);
   const shape = findSubcommand(spec, Buffer.from(subcommand));
-  return shape === undefined ? [] : [ruleCategoriesOf(asCommand(spec, shape))];
+  return shape === undefined ? [] : [ruleCategoriesOf(subcommandSpec(spec, shape))];
 }
 
 function getUser({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -202,7 +203,7 @@ function cat({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
   if (!allCategories(server.allCommands).has(category)) {
     throw new ReplyError(`ERR Unknown category '${String(name)}'`);
   }
-  const all = withSecondWords(server.allCommands);
+  const all = commandsAndSubcommands(server.allCommands);
   const specs = all.filter((spec) => categoriesOf(spec).includes(category));
   const operations = [...eventOperationsByAclName.keys()].filter((each) => {
     return eventOperationsByAclName.get(each)?.rule.categories.includes(category);
@@ -213,7 +214,7 @@ function cat({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
 function log({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const [argument] = args;
   if (args.length > 1) throw tooManyArguments("acl", "log");
-  if (isWord(argument, "RESET")) {
+  if (isKeyword(argument, "RESET")) {
     server.accessLog.clear();
     reply.ok();
     return;
@@ -237,7 +238,7 @@ function log({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter
 function genPass({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   if (args.length > 1) throw tooManyArguments("acl", "genpass");
   const bits = args.length === 0 ? PASSWORD_BITS : integerAt(args, 0);
-  if (!Number.isSafeInteger(bits)) throw notAnInteger();
+  if (!Number.isSafeInteger(bits)) throw notAnIntegerError();
   if (bits <= 0 || bits > PASSWORD_BITS_MAX) {
     throw new ReplyError(
       "ERR ACL GENPASS argument must be the number of bits for the output password, a positive " +
@@ -275,7 +276,7 @@ function dryDenial(
   if (arity >= 0 ? words.length !== arity : words.length < -arity) throw arityError(spec.name);
   checkSubcommand(spec, args);
   if (spec.flags.includes("no-auth")) return undefined;
-  return denialOf(account, { spec, args, session, events: server.engine.encoded });
+  return findCommandDenial(account, { spec, args, session, events: server.engine.encoded });
 }
 
 function dryRefusal({ reason, object }: Denial): string {

@@ -18,13 +18,13 @@ interface CommandFields extends Omit<CommandSpec, "name" | "keys" | "handler"> {
 export type CommandRow<Shared extends keyof CommandFields> = Omit<CommandFields, Shared> &
   Partial<CommandFields>;
 
-export const readFast: readonly CommandFlag[] = ["readonly", "fast"];
-export const readSlow: readonly CommandFlag[] = ["readonly"];
-export const writeFast: readonly CommandFlag[] = ["write", "denyoom", "fast"];
-export const writeSlow: readonly CommandFlag[] = ["write", "denyoom"];
+export const fastReadFlags: readonly CommandFlag[] = ["readonly", "fast"];
+export const slowReadFlags: readonly CommandFlag[] = ["readonly"];
+export const fastWriteFlags: readonly CommandFlag[] = ["write", "denyoom", "fast"];
+export const slowWriteFlags: readonly CommandFlag[] = ["write", "denyoom"];
 /** The flags of fast writes that need no additional space. */
-export const removeFast: readonly CommandFlag[] = ["write", "fast"];
-export const removeSlow: readonly CommandFlag[] = ["write"];
+export const fastRemoveFlags: readonly CommandFlag[] = ["write", "fast"];
+export const slowRemoveFlags: readonly CommandFlag[] = ["write"];
 
 export const firstKey: KeyPositions = { first: 1, last: 1, step: 1 };
 export const firstTwoKeys: KeyPositions = { first: 1, last: 2, step: 1 };
@@ -32,7 +32,7 @@ export const allKeys: KeyPositions = { first: 1, last: -1, step: 1 };
 export const everySecondKey: KeyPositions = { first: 1, last: -1, step: 2 };
 
 /** Builds commands from the fields that they share, and a row for each name. */
-export function family<Shared extends keyof CommandFields>(
+export function defineCommands<Shared extends keyof CommandFields>(
   shared: Pick<CommandFields, Shared>,
   rows: Readonly<Record<string, CommandRow<NoInfer<Shared>>>>,
 ): readonly CommandSpec[] {
@@ -73,7 +73,7 @@ export function integerAt(args: readonly Buffer[], at: number): number {
 }
 
 /** Parses an integer of at least `lowest`. Any invalid argument throws the message `error`. */
-export function integerFrom(
+export function integerAtLeast(
   args: readonly Buffer[],
   at: number,
   { lowest, error }: { readonly lowest: number; readonly error: string },
@@ -86,17 +86,17 @@ export function integerFrom(
 /** Parses a 32-bit signed integer. */
 export function int32At(args: readonly Buffer[], at: number): number {
   const value = integerAt(args, at);
-  if (value !== (value | 0)) throw outOfRange(-0x80000000, 0x7fffffff);
+  if (value !== (value | 0)) throw outOfRangeError(-0x80000000, 0x7fffffff);
   return value;
 }
 
 /** Returns Redis' error for an integer that is out of range. */
-export function outOfRange(lowest: number | bigint, highest: number | bigint): ReplyError {
+export function outOfRangeError(lowest: number | bigint, highest: number | bigint): ReplyError {
   return new ReplyError(`ERR value is out of range, value must between ${lowest} and ${highest}`);
 }
 
 /** Whether the argument equals the upper-case keyword `word`, ignoring case. */
-export function isWord(argument: Buffer | undefined, word: string): boolean {
+export function isKeyword(argument: Buffer | undefined, word: string): boolean {
   if (argument === undefined || argument.length !== word.length) return false;
   for (let at = 0; at < word.length; at++) {
     const byte = argument[at] as number;
@@ -107,6 +107,6 @@ export function isWord(argument: Buffer | undefined, word: string): boolean {
 }
 
 /** Returns the argument in upper case, for comparison with keywords. */
-export function wordAt(args: readonly Buffer[], at: number): string {
+export function keywordAt(args: readonly Buffer[], at: number): string {
   return keyAt(args, at).toUpperCase();
 }

@@ -18,52 +18,52 @@ import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
-  family,
+  defineCommands,
   firstKey,
   int64At,
   integerAt,
   keyAt,
   keysFrom,
-  readFast,
-  readSlow,
-  wordAt,
-  writeSlow,
+  fastReadFlags,
+  slowReadFlags,
+  keywordAt,
+  slowWriteFlags,
 } from "./arguments.ts";
 
-export const bitCommands = family(
+export const bitCommands = defineCommands(
   { group: "string", keys: firstKey },
   {
     setbit: {
       arity: 4,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "2.2.0",
       summary: "Sets a bit of a string and returns its previous value",
       run: setbit,
     },
     getbit: {
       arity: 3,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "2.2.0",
       summary: "Returns a bit of a string",
       run: getbit,
     },
     bitcount: {
       arity: -2,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "2.6.0",
       summary: "Counts the bits of a string that are 1",
       run: bitcount,
     },
     bitpos: {
       arity: -3,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "2.8.7",
       summary: "Finds the first bit that is 1, or 0",
       run: bitpos,
     },
     bitop: {
       arity: -4,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "2.6.0",
       summary: "Combines the bits of strings into another one",
       keys: { first: 2, last: -1, step: 1 },
@@ -71,14 +71,14 @@ export const bitCommands = family(
     },
     bitfield: {
       arity: -2,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "3.2.0",
       summary: "Reads and changes integers of any width in a string",
       run: bitfield,
     },
     bitfield_ro: {
       arity: -2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "6.0.0",
       summary: "Reads integers of any width in a string",
       run: bitfieldRo,
@@ -128,7 +128,7 @@ function getbit({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 function countsBits(args: readonly Buffer[], at: number): boolean {
   if (args.length <= at) return false;
   if (args.length > at + 1) throw syntaxError();
-  const word = wordAt(args, at);
+  const word = keywordAt(args, at);
   if (word !== "BIT" && word !== "BYTE") throw syntaxError();
   return word === "BIT";
 }
@@ -183,7 +183,7 @@ function bitpos({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 const operations: readonly string[] = ["AND", "OR", "XOR", "NOT"];
 
 function bitop({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const operation = wordAt(args, 0);
+  const operation = keywordAt(args, 0);
   if (!operations.includes(operation)) throw syntaxError();
   if (operation === "NOT" && args.length !== 3) {
     throw new ReplyError("ERR BITOP NOT must be called with a single source key.");
@@ -217,12 +217,12 @@ function bitfield(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
   const { session } = client;
   const at = session.keys();
   if (writes.length === 0) {
-    reply.value(readSteps(getString(session.view(), at, key) ?? none, steps));
+    reply.value(applySteps(getString(session.view(), at, key) ?? none, steps));
     return;
   }
   const ends = writes.map(({ offset, type }) => Math.ceil((offset + type.bits) / 8));
   const lengthMin = Math.max(...ends);
-  const change = (bytes: Buffer): (bigint | undefined)[] => readSteps(bytes, steps);
+  const change = (bytes: Buffer): (bigint | undefined)[] => applySteps(bytes, steps);
   reply.value(session.write((tx) => changeBytes(tx, at, { key, lengthMin, change })));
 }
 
@@ -233,15 +233,15 @@ function bitfieldRo(client: RespClient, args: readonly Buffer[], reply: ReplyWri
   }
   const { session } = client;
   const bytes = getString(session.view(), session.keys(), keyAt(args, 0)) ?? none;
-  reply.value(readSteps(bytes, steps));
+  reply.value(applySteps(bytes, steps));
 }
 
 /** Applies the operations to `bytes` in place, and returns the reply of each. */
-function readSteps(bytes: Buffer, steps: readonly FieldStep[]): (bigint | undefined)[] {
+function applySteps(bytes: Buffer, steps: readonly FieldStep[]): (bigint | undefined)[] {
   return steps.map(({ kind, type, offset, operand, overflow }) => {
     const before = integerAtBit(bytes, type, offset);
     if (kind === "GET") return before;
-    const value = fitInteger(wanted(kind, { before, type, operand }), type, overflow);
+    const value = fitInteger(newFieldValue(kind, { before, type, operand }), type, overflow);
     if (value === undefined) return undefined;
     putInteger(bytes, type, { offset, value });
     return kind === "SET" ? before : value;
@@ -252,7 +252,7 @@ function readSteps(bytes: Buffer, steps: readonly FieldStep[]): (bigint | undefi
  * Returns a field's new value before overflow handling. A negative operand of SET becomes a large
  * value if the field is unsigned.
  */
-function wanted(
+function newFieldValue(
   kind: FieldStep["kind"],
   { before, type, operand }: Pick<FieldStep, "type" | "operand"> & { readonly before: bigint },
 ): bigint {
@@ -266,10 +266,10 @@ function fieldSteps(args: readonly Buffer[]): FieldStep[] {
   const steps: FieldStep[] = [];
   let overflow: Overflow = "WRAP";
   for (let at = 1; at < args.length;) {
-    const kind = wordAt(args, at);
+    const kind = keywordAt(args, at);
     const left = args.length - at - 1;
     if (kind === "OVERFLOW" && left >= 1) {
-      const word = wordAt(args, at + 1);
+      const word = keywordAt(args, at + 1);
       if (!overflows.includes(word)) throw new ReplyError("ERR Invalid OVERFLOW type specified");
       overflow = word as Overflow;
       at += 2;

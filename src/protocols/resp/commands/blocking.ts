@@ -6,7 +6,7 @@ import type { KeyWaitRequest } from "../../../engine/keys/key-waiters.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
 import { isOutcomeUnknown } from "../../../sharding/links/own-shard.ts";
 import { checkAccess } from "../access.ts";
-import { keysOf } from "../command-keys.ts";
+import { commandKeys } from "../command-keys.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, unblockedError } from "../reply-error.ts";
 import { argumentAt, keyAt } from "./arguments.ts";
@@ -20,14 +20,14 @@ export interface BlockingCommand<T> extends Omit<KeyWaitRequest<T>, "space" | "h
   readonly hasTriedHere?: boolean;
 }
 
-/** Collects the commands that would block. It is set only while deferWait() runs. */
+/** Collects the commands that would block. It is set only while runWithoutBlocking() runs. */
 let deferred: BlockingCommand<unknown>[] | undefined;
 
 /**
  * Runs a handler without letting it block. If the handler would block, it writes no reply, and this
- * returns the command to pass to startWait().
+ * returns the command to pass to startBlocking().
  */
-export function deferWait(handle: () => void): BlockingCommand<unknown> | undefined {
+export function runWithoutBlocking(handle: () => void): BlockingCommand<unknown> | undefined {
   deferred = [];
   try {
     handle();
@@ -38,7 +38,7 @@ export function deferWait(handle: () => void): BlockingCommand<unknown> | undefi
 }
 
 /** Replies from the first key that has data, or blocks until a key has data. */
-export function takeOrWait<T>(
+export function replyOrBlock<T>(
   client: RespClient,
   args: readonly Buffer[],
   command: BlockingCommand<T>,
@@ -61,7 +61,7 @@ export function firstResult<T>(
 /**
  * Whether the client may block. In MULTI, scripts and BEGIN, blocking commands reply immediately.
  */
-export function mayWait({ session, connection }: RespClient): boolean {
+export function mayBlock({ session, connection }: RespClient): boolean {
   const isAlone = !session.isAtomic && session.transaction === undefined;
   return (isAlone || deferred !== undefined) && connection.isEnding !== true;
 }
@@ -72,12 +72,12 @@ export function waitForKeys<T>(
   args: readonly Buffer[],
   command: BlockingCommand<T>,
 ): void | Promise<void> {
-  if (!mayWait(client)) return command.answer(undefined);
-  if (deferred === undefined) return startWait(client, args, command);
+  if (!mayBlock(client)) return command.answer(undefined);
+  if (deferred === undefined) return startBlocking(client, args, command);
   return void deferred.push(command as BlockingCommand<unknown>);
 }
 
-export function startWait<T>(
+export function startBlocking<T>(
   client: RespClient,
   args: readonly Buffer[],
   command: BlockingCommand<T>,
@@ -99,7 +99,7 @@ export function startWait<T>(
     },
   };
   const { keys, hasTriedHere = true } = command;
-  const otherKeys = keysOf(spec, args).slice(keys.length).map(keyFromBytes);
+  const otherKeys = commandKeys(spec, args).slice(keys.length).map(keyFromBytes);
   const wait =
     router?.waits.wait(request, { session, otherKeys, isWrite, hasTriedHere }) ??
     session.waiters.wait(request);

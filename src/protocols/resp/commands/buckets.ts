@@ -1,169 +1,176 @@
 /** Defines the BUCKET commands on documents. Their handlers are in ../documents/. */
 import {
-  create,
-  divide,
-  insert,
-  list,
-  locate,
-  purge,
-  remove as removeBucket,
+  bucketCreate,
+  bucketDivide,
+  bucketInsert,
+  bucketList,
+  bucketLocate,
+  bucketPurge,
+  bucketRemove as removeBucket,
 } from "../documents/buckets.ts";
-import { explain } from "../documents/explain.ts";
+import { bucketExplain } from "../documents/explain.ts";
 import { indexSubcommands } from "../documents/indexes.ts";
 import {
-  aggregate,
-  aggregateWrites,
-  count,
-  distinct,
-  findAndModify,
+  bucketAggregate,
+  isWritingPipeline,
+  bucketCount,
+  bucketDistinct,
+  bucketFindAndModify,
 } from "../documents/more-queries.ts";
-import { advance, close, listCursors, query, remove, update } from "../documents/queries.ts";
-import { search } from "../documents/vectors.ts";
-import { watch } from "../documents/watch.ts";
+import {
+  advanceCursor,
+  closeCursor,
+  listCursors,
+  bucketQuery,
+  bucketDelete,
+  bucketUpdate,
+} from "../documents/queries.ts";
+import { bucketVectorSearch } from "../documents/vectors.ts";
+import { bucketWatch } from "../documents/watch.ts";
 import { withSubcommands } from "../subcommands.ts";
 import {
-  family,
+  defineCommands,
   firstKey,
-  readFast,
-  readSlow,
-  removeFast,
-  removeSlow,
-  writeSlow,
+  fastReadFlags,
+  slowReadFlags,
+  fastRemoveFlags,
+  slowRemoveFlags,
+  slowWriteFlags,
 } from "./arguments.ts";
 
 const since = "0.2.0";
 
-export const bucketCommands = family(
+export const bucketCommands = defineCommands(
   { group: "document", since, keys: firstKey },
   {
     "BUCKET.CREATE": {
       arity: -2,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       summary: "Creates a bucket for documents",
-      run: create,
+      run: bucketCreate,
     },
     "BUCKET.DIVIDE": {
       arity: -2,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       summary: "Divides a bucket among all shards by the hash of _id, or of other fields",
-      run: divide,
+      run: bucketDivide,
     },
     "BUCKET.LIST": {
       arity: 1,
-      flags: readFast,
+      flags: fastReadFlags,
       summary: "Lists the buckets of the namespace",
       keys: "none",
-      run: list,
+      run: bucketList,
     },
     "BUCKET.LOCATE": {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       summary: "Returns the addresses of the nodes that have a bucket",
-      run: locate,
+      run: bucketLocate,
     },
     "BUCKET.REMOVE": {
       arity: 2,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       summary: "Marks a bucket as removed; BUCKET.PURGE deletes it",
       run: removeBucket,
     },
     "BUCKET.PURGE": {
       arity: 2,
-      flags: removeSlow,
+      flags: slowRemoveFlags,
       summary: "Deletes a removed bucket with its documents",
-      run: purge,
+      run: bucketPurge,
     },
     "BUCKET.INSERT": {
       arity: -3,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       summary: "Inserts documents atomically",
-      run: insert,
+      run: bucketInsert,
     },
     "BUCKET.QUERY": {
       arity: -3,
-      flags: readSlow,
+      flags: slowReadFlags,
       summary: "Finds documents with a filter",
-      run: query,
+      run: bucketQuery,
     },
     "BUCKET.UPDATE": {
       arity: -4,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       summary: "Changes documents that match a filter",
-      run: update,
+      run: bucketUpdate,
     },
     "BUCKET.DELETE": {
       arity: -3,
-      flags: removeSlow,
+      flags: slowRemoveFlags,
       summary: "Deletes documents that match a filter",
-      run: remove,
+      run: bucketDelete,
     },
     // Advancing an update or delete cursor writes, so the handler checks those permissions itself.
     "BUCKET.ADVANCE": {
       arity: 3,
-      flags: readSlow,
+      flags: slowReadFlags,
       summary: "Continues a query, an update or a delete",
       keys: "none",
-      run: advance,
+      run: advanceCursor,
     },
     "BUCKET.CLOSE": {
       arity: 3,
-      flags: readFast,
+      flags: fastReadFlags,
       summary: "Closes a cursor",
       keys: "none",
-      run: close,
+      run: closeCursor,
     },
     "BUCKET.CURSORS": {
       arity: -1,
-      flags: readFast,
+      flags: fastReadFlags,
       summary: "Lists the cursors of this connection",
       keys: "none",
       run: listCursors,
     },
     "BUCKET.COUNT": {
       arity: -2,
-      flags: readSlow,
+      flags: slowReadFlags,
       summary: "Counts documents that match a filter",
-      run: count,
+      run: bucketCount,
     },
     "BUCKET.DISTINCT": {
       arity: -3,
-      flags: readSlow,
+      flags: slowReadFlags,
       summary: "Returns the distinct values of a field",
-      run: distinct,
+      run: bucketDistinct,
     },
     "BUCKET.AGGREGATE": {
       arity: -3,
-      flags: readSlow,
+      flags: slowReadFlags,
       summary: "Runs an aggregation pipeline",
-      writes: aggregateWrites,
-      run: aggregate,
+      writes: isWritingPipeline,
+      run: bucketAggregate,
     },
     "BUCKET.FINDANDMODIFY": {
       arity: -4,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       summary: "Changes or deletes one document and returns it",
-      run: findAndModify,
+      run: bucketFindAndModify,
     },
     "BUCKET.EXPLAIN": {
       arity: -3,
-      flags: readSlow,
+      flags: slowReadFlags,
       summary: "Returns the plan of a query",
-      run: explain,
+      run: bucketExplain,
     },
     "BUCKET.VECTOR": {
       arity: -4,
-      flags: readSlow,
+      flags: slowReadFlags,
       summary: "Finds the documents with the most similar vectors",
-      run: search,
+      run: bucketVectorSearch,
     },
     "BUCKET.WATCH": {
       arity: -2,
       flags: ["readonly", "blocking"],
       summary: "Waits for changes of documents",
-      run: watch,
+      run: bucketWatch,
     },
     "BUCKET.INDEX": {
-      flags: writeSlow,
+      flags: slowWriteFlags,
       summary: "Creates, lists, describes and drops indexes",
       keys: "none",
       ...withSubcommands("BUCKET.INDEX", indexSubcommands),

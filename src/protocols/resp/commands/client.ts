@@ -4,13 +4,13 @@ import { clientFilter } from "../client-filters.ts";
 import type { ClientFilter } from "../client-filters.ts";
 import { clientLine } from "../client-line.ts";
 import type { RespClient } from "../command.ts";
-import { notAnInteger, ReplyError, syntaxError } from "../reply-error.ts";
+import { notAnIntegerError, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
-import { family, isWord, keyAt } from "./arguments.ts";
-import { checkedName } from "./connection.ts";
-import { trackingWords } from "./tracking.ts";
+import { defineCommands, isKeyword, keyAt } from "./arguments.ts";
+import { checkedClientName } from "./connection.ts";
+import { trackingSubcommands } from "./tracking.ts";
 
 const subcommands: Subcommands = {
   id: {
@@ -36,7 +36,7 @@ const subcommands: Subcommands = {
     arity: 3,
     summary: "Sets the name of the connection",
     run: (client, [name], reply) => {
-      client.name = checkedName(String(name));
+      client.name = checkedClientName(String(name));
       reply.ok();
     },
   },
@@ -72,10 +72,10 @@ const subcommands: Subcommands = {
     summary: "Unblocks a client's blocking command, with a timeout or an error",
     run: unblock,
   },
-  ...trackingWords,
+  ...trackingSubcommands,
 };
 
-export const clientCommands = family(
+export const clientCommands = defineCommands(
   { group: "connection" },
   {
     client: {
@@ -91,14 +91,14 @@ function list({ server }: RespClient, args: readonly Buffer[], reply: ReplyWrite
   const { clients } = server;
   const { isHeld } = clients;
   const filters: ClientFilter[] = [];
-  if (isWord(args[0], "ID") && args.length > 2) {
+  if (isKeyword(args[0], "ID") && args.length > 2) {
     const ids = new Set(args.slice(1).map((arg) => clientId(String(arg))));
     filters.push(({ id }) => ids.has(id));
   } else {
     if (args.length % 2 !== 0) throw syntaxError();
     for (let at = 0; at < args.length; at += 2) {
       const value = String(args[at + 1]);
-      if (isWord(args[at], "ID")) clientId(value);
+      if (isKeyword(args[at], "ID")) clientId(value);
       filters.push(clientFilter(String(args[at]), value));
     }
   }
@@ -128,8 +128,8 @@ function kill(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   let skipMe = true;
   for (let at = 0; at < texts.length; at += 2) {
     const value = texts[at + 1] ?? "";
-    if (isWord(args[at], "USER")) checkUser(client, keyAt(args, at + 1));
-    if (isWord(args[at], "SKIPME")) skipMe = yesNo(value);
+    if (isKeyword(args[at], "USER")) checkUser(client, keyAt(args, at + 1));
+    if (isKeyword(args[at], "SKIPME")) skipMe = yesNo(value);
     else filters.push(clientFilter(texts[at] ?? "", value));
   }
   const victims = all.filter((each) => filters.every((filter) => filter(each)));
@@ -215,7 +215,7 @@ function unblock({ server }: RespClient, args: readonly Buffer[], reply: ReplyWr
   if (why !== "timeout" && why !== "error") {
     throw new ReplyError("ERR CLIENT UNBLOCK reason should be TIMEOUT or ERROR");
   }
-  if (!/^-?\d{1,15}$/.test(String(args[0]))) throw notAnInteger();
+  if (!/^-?\d{1,15}$/.test(String(args[0]))) throw notAnIntegerError();
   const cancelWait = server.clients.get(Number(args[0]))?.cancelWait;
   cancelWait?.(why);
   reply.integer(cancelWait === undefined ? 0 : 1);

@@ -11,9 +11,9 @@ import { ReplyError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
-import { argumentAt, family, integerAt } from "./arguments.ts";
+import { argumentAt, defineCommands, integerAt } from "./arguments.ts";
 import type { CommandRow } from "./arguments.ts";
-import { oldReads } from "./tracking.ts";
+import { staleReadTrackingError } from "./tracking.ts";
 
 /**
  * The offset of Redis Cluster's bus port from the client port. It is reported, but not listened on.
@@ -56,7 +56,7 @@ const subcommands: Subcommands = {
   },
 };
 
-export const clusterCommands = family(
+export const clusterCommands = defineCommands(
   { group: "cluster" },
   {
     cluster: {
@@ -65,19 +65,23 @@ export const clusterCommands = family(
       summary: "Redis Cluster commands; a single node appears with all slots",
       ...withSubcommands("cluster", subcommands),
     },
-    readonly: accepted("Allows stale reads from a follower", (client) => {
-      if (client.tracking !== undefined && client.server.leader !== undefined) throw oldReads();
+    readonly: okCommand("Allows stale reads from a follower", (client) => {
+      if (client.tracking !== undefined && client.server.leader !== undefined)
+        throw staleReadTrackingError();
       client.readsOld = true;
     }),
-    readwrite: accepted("Ends READONLY", (client) => {
+    readwrite: okCommand("Ends READONLY", (client) => {
       client.readsOld = false;
     }),
-    asking: accepted("Follows an ASK redirection: a no-op, the new owner serves at once", () => {}),
+    asking: okCommand(
+      "Follows an ASK redirection: a no-op, the new owner serves at once",
+      () => {},
+    ),
   },
 );
 
 /** Defines a command that takes no arguments and replies OK. */
-function accepted(summary: string, run: (client: RespClient) => void): CommandRow<"group"> {
+function okCommand(summary: string, run: (client: RespClient) => void): CommandRow<"group"> {
   return {
     arity: 1,
     flags: ["loading", "stale", "fast"],
@@ -136,7 +140,7 @@ function listNodes(client: RespClient, _args: readonly Buffer[], reply: ReplyWri
 /**
  * Returns the slot argument of CLUSTER COUNTKEYSINSLOT or GETKEYSINSLOT, or -1 if it is invalid.
  */
-export function slotAskedFor([, slot]: readonly Buffer[]): number {
+export function slotArgument([, slot]: readonly Buffer[]): number {
   return /^\d{1,5}$/.test(String(slot)) && Number(String(slot)) < SLOTS ? Number(String(slot)) : -1;
 }
 

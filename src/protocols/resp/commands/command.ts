@@ -1,10 +1,10 @@
 /** Implements COMMAND, which describes the commands in the dispatch table. */
 import { globMatches } from "../../../base/glob.ts";
-import { optionsOf } from "../access.ts";
+import { keyAccessOptions } from "../access.ts";
 import { withAlias } from "../command-table.ts";
 import { isRefusedByMulti } from "../in-transaction.ts";
-import { categoriesOf, withSecondWords } from "../categories.ts";
-import { keysOf } from "../command-keys.ts";
+import { categoriesOf, commandsAndSubcommands } from "../categories.ts";
+import { commandKeys } from "../command-keys.ts";
 import type {
   CommandHandler,
   CommandSpec,
@@ -16,9 +16,9 @@ import type {
 import { keyFlags } from "../key-flags.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { asCommand, findSubcommand, helpShape, withSubcommands } from "../subcommands.ts";
+import { subcommandSpec, findSubcommand, helpSubcommand, withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
-import { family } from "./arguments.ts";
+import { defineCommands } from "./arguments.ts";
 
 const subcommands: Subcommands = {
   count: {
@@ -31,12 +31,12 @@ const subcommands: Subcommands = {
     summary: "Returns arity, flags and key positions of commands",
     run: ({ server }, args, reply) => {
       if (args.length === 0) {
-        all(listed(server), server.table.size, reply);
+        all(listedCommands(server), server.table.size, reply);
         return;
       }
       reply.array(args.length);
       for (const name of args) {
-        const spec = named(server, name);
+        const spec = findByName(server, name);
         if (spec === undefined) reply.null();
         else describe(spec, reply);
       }
@@ -56,10 +56,10 @@ const container = withSubcommands("command", subcommands);
 
 const command: CommandHandler = (client, args, reply) => {
   if (args.length > 0) return container.run(client, args, reply);
-  return all(listed(client.server), client.server.table.size, reply);
+  return all(listedCommands(client.server), client.server.table.size, reply);
 };
 
-export const commandCommands = family(
+export const commandCommands = defineCommands(
   { group: "server" },
   {
     command: {
@@ -107,9 +107,9 @@ function describe(spec: CommandSpec, reply: ReplyWriter): void {
   const specifications = keySpecifications(spec, keys);
   reply.array(specifications.length);
   for (const each of specifications) describeKeys(each, reply);
-  const shapes = words === undefined ? [] : [...words, helpShape];
+  const shapes = words === undefined ? [] : [...words, helpSubcommand];
   reply.array(shapes.length);
-  for (const shape of shapes) describe(asCommand(spec, shape), reply);
+  for (const shape of shapes) describe(subcommandSpec(spec, shape), reply);
 }
 
 function replyFlags(reply: ReplyWriter, flags: readonly string[]): void {
@@ -165,24 +165,26 @@ function describeKeys({ begin, find, flags }: KeySpecification, reply: ReplyWrit
   reply.value(find);
 }
 
-function listed({ table }: RespServer): readonly CommandSpec[] {
+function listedCommands({ table }: RespServer): readonly CommandSpec[] {
   return [...table.all].flatMap(withAlias);
 }
 
 /** Finds a command or subcommand by a name such as GET or OBJECT|ENCODING. */
-function named({ table }: RespServer, name: Buffer): CommandSpec | undefined {
+function findByName({ table }: RespServer, name: Buffer): CommandSpec | undefined {
   const [first = "", second, third] = name.toString("latin1").split("|", 3);
   if (third !== undefined) return undefined;
   const spec = table.find(Buffer.from(first, "latin1"));
   if (spec === undefined) return undefined;
   if (second === undefined) return withAlias(spec)[first.toUpperCase() === spec.alias ? 1 : 0];
   const shape = findSubcommand(spec, Buffer.from(second, "latin1"));
-  return shape === undefined || spec.subcommands === undefined ? undefined : asCommand(spec, shape);
+  return shape === undefined || spec.subcommands === undefined
+    ? undefined
+    : subcommandSpec(spec, shape);
 }
 
 function docs({ server }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const found = args.map((name) => named(server, name)).filter((spec) => spec !== undefined);
-  document(args.length === 0 ? listed(server) : found, reply);
+  const found = args.map((name) => findByName(server, name)).filter((spec) => spec !== undefined);
+  document(args.length === 0 ? listedCommands(server) : found, reply);
 }
 
 function document(specs: readonly CommandSpec[], reply: ReplyWriter): void {
@@ -198,14 +200,14 @@ function document(specs: readonly CommandSpec[], reply: ReplyWriter): void {
     if (shapes === undefined) continue;
     reply.text("subcommands");
     document(
-      [...shapes, helpShape].map((shape) => asCommand(spec, shape)),
+      [...shapes, helpSubcommand].map((shape) => subcommandSpec(spec, shape)),
       reply,
     );
   }
 }
 
 function list(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  let specs = withSecondWords({ all: listed(client.server) });
+  let specs = commandsAndSubcommands({ all: listedCommands(client.server) });
   if (args.length > 0) {
     const [filterBy, kind, value] = args.map(String);
     if (args.length !== 3 || filterBy?.toLowerCase() !== "filterby") throw syntaxError();
@@ -235,7 +237,7 @@ function getKeysAndFlags(client: RespClient, words: readonly Buffer[], reply: Re
   const { spec, keys } = keysIn(client.server, words);
   const name = spec.name.toLowerCase();
   const writes = spec.flags.includes("write");
-  const flags = keyFlags({ name, writes, ...optionsOf(name, words.slice(1)) }, keys.length);
+  const flags = keyFlags({ name, writes, ...keyAccessOptions(name, words.slice(1)) }, keys.length);
   reply.array(keys.length);
   for (const [at, key] of keys.entries()) {
     reply.array(2);
@@ -257,7 +259,7 @@ function keysIn(
   if (arity >= 0 ? words.length !== arity : words.length < -arity) {
     throw new ReplyError("ERR Invalid number of arguments specified for command");
   }
-  const keys = keysOf(spec, words.slice(1));
+  const keys = commandKeys(spec, words.slice(1));
   if (keys.length === 0) throw new ReplyError("ERR The command has no key arguments");
   return { spec, keys };
 }
@@ -267,5 +269,5 @@ function requested({ table }: RespServer, words: readonly Buffer[]): CommandSpec
   const spec = name === undefined ? undefined : table.find(name);
   if (spec?.subcommands === undefined || second === undefined) return spec;
   const shape = findSubcommand(spec, second);
-  return shape === undefined ? undefined : asCommand(spec, shape);
+  return shape === undefined ? undefined : subcommandSpec(spec, shape);
 }

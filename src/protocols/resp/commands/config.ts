@@ -16,7 +16,7 @@ import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
-import { family, keyAt } from "./arguments.ts";
+import { defineCommands, keyAt } from "./arguments.ts";
 
 /** The maximum number of latency percentiles that INFO shows per command. */
 const PERCENTILES_MAX = 64;
@@ -34,11 +34,11 @@ interface Parameter {
   readonly set?: (server: RespServer, value: string) => void;
 }
 
-const sortedEntries = remembered("zset-max-listpack-entries", "128");
-const sortedValue = remembered("zset-max-listpack-value", "64");
-const packedEntries = remembered("hash-max-listpack-entries", "128");
-const packedValue = remembered("hash-max-listpack-value", "64");
-const listNodeSize = remembered("list-max-listpack-size", "-2", -(2 ** 31));
+const sortedEntries = ignoredSetting("zset-max-listpack-entries", "128");
+const sortedValue = ignoredSetting("zset-max-listpack-value", "64");
+const packedEntries = ignoredSetting("hash-max-listpack-entries", "128");
+const packedValue = ignoredSetting("hash-max-listpack-value", "64");
+const listNodeSize = ignoredSetting("list-max-listpack-size", "-2", -(2 ** 31));
 /**
  * As in Redis, this threshold does not stop scripts: programs that lower it expect no rollbacks.
  */
@@ -71,7 +71,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "client-query-buffer-limit": fixed(String(requestLimits.queryBytes)),
   "cluster-enabled": { get: ({ cluster }) => (cluster === undefined ? "no" : "yes") },
   databases: fixed(String(DATABASES)),
-  "set-max-intset-entries": remembered("set-max-intset-entries", "512"),
+  "set-max-intset-entries": ignoredSetting("set-max-intset-entries", "512"),
   "zset-max-listpack-entries": sortedEntries,
   "zset-max-listpack-value": sortedValue,
   "zset-max-ziplist-entries": sortedEntries,
@@ -99,7 +99,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
       clients.stats.percentiles = percentiles(value);
     },
   },
-  "list-compress-depth": remembered("list-compress-depth", "0"),
+  "list-compress-depth": ignoredSetting("list-compress-depth", "0"),
   "list-max-listpack-size": listNodeSize,
   "list-max-ziplist-size": listNodeSize,
   "lua-time-limit": slowScriptTime,
@@ -129,8 +129,8 @@ const parameters: Readonly<Record<string, Parameter>> = {
     },
   },
   "tcp-keepalive": fixed("300"),
-  "stream-node-max-bytes": remembered("stream-node-max-bytes", "4096"),
-  "stream-node-max-entries": remembered("stream-node-max-entries", "100"),
+  "stream-node-max-bytes": ignoredSetting("stream-node-max-bytes", "4096"),
+  "stream-node-max-entries": ignoredSetting("stream-node-max-entries", "100"),
   timeout: fixed("0"),
   "tracking-table-max-keys": {
     get: ({ engine }) => String(engine.keyspaceEvents.tracking.keysMax),
@@ -164,7 +164,7 @@ const subcommands: Subcommands = {
   },
 };
 
-export const configCommands = family(
+export const configCommands = defineCommands(
   { group: "server" },
   {
     config: {
@@ -211,7 +211,7 @@ function percentiles(value: string): readonly number[] {
 }
 
 /** Defines a numeric setting that is stored but has no effect. */
-function remembered(name: string, initial: string, min = 0): Parameter {
+function ignoredSetting(name: string, initial: string, min = 0): Parameter {
   return {
     get: ({ clients }) => clients.settings.get(name) ?? initial,
     set: ({ clients }, value) => {

@@ -10,9 +10,9 @@ import { databaseAt } from "../database-arguments.ts";
 import { arityError, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { redisVersion } from "../versions.ts";
-import { family } from "./arguments.ts";
+import { defineCommands } from "./arguments.ts";
 
-export const connectionCommands = family(
+export const connectionCommands = defineCommands(
   { group: "connection" },
   {
     ping: {
@@ -163,7 +163,7 @@ function hello(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
         "the RESP protocol version at the same time",
     );
   }
-  if (options.name !== undefined) client.name = checkedName(options.name);
+  if (options.name !== undefined) client.name = checkedClientName(options.name);
   setVersion(client, reply, version);
   if (options.password !== undefined) admitLogin(client);
   reply.value({
@@ -219,7 +219,7 @@ function setVersion(client: RespClient, reply: ReplyWriter, version: 2 | 3): voi
 }
 
 /** Throws for a name with blanks or control characters: CLIENT LIST could not show it. */
-export function checkedName(name: string): string {
+export function checkedClientName(name: string): string {
   if (/^[!-~]*$/.test(name)) return name;
   throw new ReplyError("ERR Client names cannot contain spaces, newlines or special characters.");
 }

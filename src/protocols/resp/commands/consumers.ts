@@ -29,10 +29,10 @@ import type { RespClient } from "../command.ts";
 import { EventFeeds } from "../event-feeds.ts";
 import { errorText, ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { Words } from "../words.ts";
-import { family, isWord } from "./arguments.ts";
+import { ArgumentReader } from "../words.ts";
+import { defineCommands, isKeyword } from "./arguments.ts";
 
-export const consumerCommands = family(
+export const consumerCommands = defineCommands(
   { group: "event", since: "0.1.0" },
   {
     "EVENT.SUBSCRIBE": {
@@ -79,7 +79,7 @@ async function subscribe(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): Promise<void> {
-  const words = new Words(args);
+  const words = new ArgumentReader(args);
   const topic = words.text();
   const names = ["GROUP", "PARTITION", "FROM", "CREDITS", "HANDLERS", "NAME"];
   const options = words.options(names);
@@ -105,13 +105,13 @@ async function unsubscribe(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): Promise<void> {
-  const isClosed = await EventFeeds.of(client).close(new Words(args).text());
+  const isClosed = await EventFeeds.of(client).close(new ArgumentReader(args).text());
   reply.integer(isClosed ? 1 : 0);
 }
 
-export function parseAck(args: readonly Buffer[]): Answer {
-  if (args.some((arg) => isWord(arg, "RESULT"))) {
-    const words = new Words(args);
+export function parseAck(args: readonly Buffer[]): SettleRequest {
+  if (args.some((arg) => isKeyword(arg, "RESULT"))) {
+    const words = new ArgumentReader(args);
     const id = words.text();
     const outcome = ackOutcome({ result: words.options(["RESULT"]).text("RESULT") });
     return { ids: [id], outcome };
@@ -120,13 +120,13 @@ export function parseAck(args: readonly Buffer[]): Answer {
   return { ids, outcome: { ok: true } };
 }
 
-export function parseNack(args: readonly Buffer[]): Answer {
+export function parseNack(args: readonly Buffer[]): SettleRequest {
   const [delivery, ...texts] = args as [Buffer, ...Buffer[]];
   const isFinal = texts.at(-1)?.toString("latin1") === "FINAL";
   if (isFinal) texts.pop();
   const hasDelay = texts.length >= 2 && texts.at(-2)?.toString("latin1").toUpperCase() === "DELAY";
-  const delay = hasDelay ? { delayMs: msOf(new Words(texts.splice(-2).slice(1))) } : {};
-  const error = texts.map((text) => new Words([text]).text()).join(" ");
+  const delay = hasDelay ? { delayMs: msOf(new ArgumentReader(texts.splice(-2).slice(1))) } : {};
+  const error = texts.map((text) => new ArgumentReader([text]).text()).join(" ");
   const id = delivery.toString("latin1");
   return { ids: [id], outcome: { ok: false, error, isFinal, ...delay } };
 }
@@ -140,9 +140,9 @@ function postpone(
   return ("postponesKey" in answer.outcome ? settleAndWait : settle)(client, answer, reply);
 }
 
-export function parsePostpone(args: readonly Buffer[], isInside: boolean): Answer {
-  const postponesKey = args.length === 3 && isWord(args[2] as Buffer, "KEY");
-  const words = new Words(postponesKey ? args.slice(0, 2) : args);
+export function parsePostpone(args: readonly Buffer[], isInside: boolean): SettleRequest {
+  const postponesKey = args.length === 3 && isKeyword(args[2] as Buffer, "KEY");
+  const words = new ArgumentReader(postponesKey ? args.slice(0, 2) : args);
   const ids = [words.text()];
   const outcome = { ok: false, error: "", delayMs: msOf(words), isPostponed: true } as const;
   if (!postponesKey) return { ids, outcome };
@@ -162,15 +162,15 @@ async function extend(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): Promise<void> {
-  const words = new Words(args);
+  const words = new ArgumentReader(args);
   const id = words.text();
   const ms = words.left === 0 ? undefined : msOf(words);
   const { encoded } = client.server.engine;
-  reply.integer((await ifKnown(encoded.extendEncoded(id, ms))) ?? 0);
+  reply.integer((await ignoreNotFound(encoded.extendEncoded(id, ms))) ?? 0);
 }
 
 /** A parsed ACK, NACK or POSTPONE: the deliveries and their outcome. */
-export interface Answer {
+export interface SettleRequest {
   readonly ids: readonly string[];
   readonly outcome: EncodedOutcome;
 }
@@ -179,9 +179,13 @@ export interface Answer {
  * Settles deliveries, in the open transaction if any. Replies with the number that were in
  * progress.
  */
-function settle(client: RespClient, wanted: Answer, reply: ReplyWriter): void | Promise<void> {
+function settle(
+  client: RespClient,
+  wanted: SettleRequest,
+  reply: ReplyWriter,
+): void | Promise<void> {
   const { session } = client;
-  if (isInTransaction(client)) return settleInside(client, wanted, reply);
+  if (isInTransaction(client)) return settleInTransaction(client, wanted, reply);
   const ids = new Set(wanted.ids);
   const isAtHand = wanted.ids.every((id) => client.server.engine.isOpenDelivery(id));
   if (!isAtHand) return settleAndWait(client, wanted, reply);
@@ -197,11 +201,11 @@ function settle(client: RespClient, wanted: Answer, reply: ReplyWriter): void | 
 /** Settles deliveries on the slow path, which handles late, unknown and remote delivery ids. */
 async function settleAndWait(
   { server }: RespClient,
-  { ids, outcome }: Answer,
+  { ids, outcome }: SettleRequest,
   reply: ReplyWriter,
 ): Promise<void> {
   const { encoded } = server.engine;
-  const settled = ids.map((id) => ifKnown(encoded.settleEncoded(id, outcome)));
+  const settled = ids.map((id) => ignoreNotFound(encoded.settleEncoded(id, outcome)));
   const offsets = await Promise.all(settled);
   reply.integer(offsets.filter((offset) => offset !== undefined).length);
 }
@@ -210,9 +214,9 @@ async function settleAndWait(
  * Settles deliveries in a transaction. The transaction fails if a delivery is no longer in
  * progress, because another consumer may repeat its work.
  */
-function settleInside(
+function settleInTransaction(
   { server, session }: RespClient,
-  { ids, outcome }: Answer,
+  { ids, outcome }: SettleRequest,
   reply: ReplyWriter,
 ): void {
   const count = session.writeAtCommit((tx) => {
@@ -229,7 +233,7 @@ function settleInside(
 }
 
 /** Converts the NOT_FOUND error of an unknown delivery to undefined. Rethrows other errors. */
-export async function ifKnown<T>(answer: Promise<T>): Promise<T | undefined> {
+export async function ignoreNotFound<T>(answer: Promise<T>): Promise<T | undefined> {
   try {
     return await answer;
   } catch (error) {
@@ -239,7 +243,7 @@ export async function ifKnown<T>(answer: Promise<T>): Promise<T | undefined> {
 }
 
 /** Parses the last argument as a delay in milliseconds. */
-function msOf(words: Words): number {
+function msOf(words: ArgumentReader): number {
   const ms = words.integer();
   if (words.left > 0) throw syntaxError();
   checkDelay("Delay", ms);

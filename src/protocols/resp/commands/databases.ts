@@ -7,26 +7,26 @@ import type { RespClient } from "../command.ts";
 import { databaseAt } from "../database-arguments.ts";
 import { ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { routesItself } from "../routing/redirects.ts";
+import { usesClientSideRouting } from "../routing/redirects.ts";
 import {
-  family,
+  defineCommands,
   firstKey,
   firstTwoKeys,
   int32At,
-  isWord,
+  isKeyword,
   keyAt,
-  removeFast,
-  writeSlow,
+  fastRemoveFlags,
+  slowWriteFlags,
 } from "./arguments.ts";
 
 const sameObjects = "ERR source and destination objects are the same";
 
-export const databaseCommands = family(
+export const databaseCommands = defineCommands(
   { group: "generic" },
   {
     move: {
       arity: 3,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "1.0.0",
       summary: "Moves a key to another database",
       keys: firstKey,
@@ -35,7 +35,7 @@ export const databaseCommands = family(
     },
     copy: {
       arity: -3,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "6.2.0",
       summary: "Copies a key",
       keys: firstTwoKeys,
@@ -45,7 +45,7 @@ export const databaseCommands = family(
     swapdb: {
       group: "server",
       arity: 3,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "4.0.0",
       summary: "Exchanges the keys of two databases",
       // Require access to all keys, because ACL rules that deny FLUSHDB may predate SWAPDB.
@@ -67,8 +67,8 @@ function copyOptions(args: readonly Buffer[]) {
   let replace = false;
   let database: number | undefined;
   for (let at = 2; at < args.length; at++) {
-    if (isWord(args[at], "REPLACE")) replace = true;
-    else if (isWord(args[at], "DB") && at + 1 < args.length) database = databaseAt(args, ++at);
+    if (isKeyword(args[at], "REPLACE")) replace = true;
+    else if (isKeyword(args[at], "DB") && at + 1 < args.length) database = databaseAt(args, ++at);
     else throw syntaxError();
   }
   return { replace, database };
@@ -85,7 +85,8 @@ function copy({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 
 function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   // The commands of a client that does its own routing reach only one shard.
-  if (routesItself(client)) throw new ReplyError("ERR SWAPDB is not allowed in cluster mode");
+  if (usesClientSideRouting(client))
+    throw new ReplyError("ERR SWAPDB is not allowed in cluster mode");
   for (const [at, which] of ["first", "second"].entries()) {
     const isInteger = orUndefined(() => int32At(args, at)) !== undefined;
     if (!isInteger) throw new ReplyError(`ERR invalid ${which} DB index`);

@@ -6,13 +6,13 @@ import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
-import { family } from "./arguments.ts";
+import { defineCommands } from "./arguments.ts";
 
 /** The size of the output of LATENCY GRAPH, in characters. */
 const GRAPH_ROWS = 4;
 const GRAPH_COLUMNS = 80;
 
-const latencyWords: Subcommands = {
+const latencySubcommands: Subcommands = {
   latest: { arity: 2, summary: "Returns each event's latest sample", run: latest },
   history: { arity: 3, summary: "Returns the samples of an event", run: history },
   reset: { arity: -2, summary: "Resets events, all if none is named", run: reset },
@@ -25,14 +25,14 @@ const latencyWords: Subcommands = {
   },
 };
 
-export const diagnosticCommands = family(
+export const diagnosticCommands = defineCommands(
   { group: "server" },
   {
     latency: {
       flags: ["admin", "noscript", "loading", "stale"],
       since: "2.8.13",
       summary: "Reports the latency of commands and events",
-      ...withSubcommands("latency", latencyWords),
+      ...withSubcommands("latency", latencySubcommands),
     },
     monitor: {
       arity: 1,
@@ -94,11 +94,11 @@ function graph({ server }: RespClient, [word]: readonly Buffer[], reply: ReplyWr
   const range = `high ${Math.max(...all)} ms, low ${Math.min(...all)} ms`;
   const title = `${name} - ${range} (all time high ${latency.longestMs(name)} ms)`;
   const line = "-".repeat(GRAPH_COLUMNS);
-  reply.verbatim(`${title}\n${line}\n${drawn(samples, clock.now() / 1_000)}`);
+  reply.verbatim(`${title}\n${line}\n${drawGraph(samples, clock.now() / 1_000)}`);
 }
 
 /** Draws a bar for each sample, with the sample's age written vertically below it. */
-function drawn(samples: readonly LatencySample[], now: number): string {
+function drawGraph(samples: readonly LatencySample[], now: number): string {
   const high = Math.max(...samples.map(({ ms }) => ms), 1);
   const columns = samples.map(({ at, ms }) => {
     const height = Math.max(1, Math.round((ms / high) * GRAPH_ROWS));

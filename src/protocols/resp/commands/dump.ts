@@ -6,29 +6,34 @@ import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
-  family,
+  defineCommands,
   firstKey,
   int64At,
   integerAt,
   keyAt,
-  readSlow,
-  wordAt,
-  writeSlow,
+  slowReadFlags,
+  keywordAt,
+  slowWriteFlags,
 } from "./arguments.ts";
 import { expiryTime } from "./expiry-options.ts";
 
-export const dumpCommands = family(
+export const dumpCommands = defineCommands(
   { group: "generic", since: "2.6.0", keys: firstKey },
   {
     dump: {
       arity: 2,
-      flags: readSlow,
+      flags: slowReadFlags,
       summary: "Returns the value of a key in the RDB format",
       run: ({ session }, args, reply) => {
         reply.bulkOrNull(dumpKey(session.view(), session.keys(), keyAt(args, 0)));
       },
     },
-    restore: { arity: -4, flags: writeSlow, summary: "Creates a key from a dump", run: restore },
+    restore: {
+      arity: -4,
+      flags: slowWriteFlags,
+      summary: "Creates a key from a dump",
+      run: restore,
+    },
   },
 );
 
@@ -54,7 +59,7 @@ function restore({ session }: RespClient, args: readonly Buffer[], reply: ReplyW
 function optionsIn(args: readonly Buffer[]): ReadonlySet<string> {
   const options = new Set<string>();
   for (let at = 3; at < args.length; at++) {
-    const word = wordAt(args, at);
+    const word = keywordAt(args, at);
     const hasValue = at + 1 < args.length;
     if (word === "IDLETIME" && hasValue && !options.has("FREQ")) {
       const seconds = integerAt(args, ++at);

@@ -36,8 +36,8 @@ import { topicRef } from "../../../models/events/messages/topic-ref.ts";
 import type { CommandSpec, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { Words } from "../words.ts";
-import { writeEntry, writeEvent } from "../write-event.ts";
+import { ArgumentReader } from "../words.ts";
+import { writeIntegerEntry, writeEvent } from "../write-event.ts";
 
 /** The approximate storage overhead of one event. */
 const EVENT_ROWS_BYTES = 256;
@@ -71,7 +71,7 @@ function command(
 }
 
 export function parsePublish(client: RespClient, args: readonly Buffer[]) {
-  const words = new Words(args);
+  const words = new ArgumentReader(args);
   const topic = words.text();
   const id = words.text();
   const at = time(client, words);
@@ -92,7 +92,7 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
   const { engine } = client.server;
   const { topic, id } = event;
   const replace = isReplacing(options.replace);
-  const away = awayEvents(client, topic);
+  const away = remoteEvents(client, topic);
   if (away !== undefined) {
     return away.publish(event, options).then((done) => writeReceipt(reply, done, replace));
   }
@@ -103,12 +103,12 @@ function publish(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
     if (expected !== undefined && !replace)
       checkDuplicatePrediction(expected, published.duplicate, event);
     return published;
-  }, sizeOf(args));
+  }, estimateEventBytes(args));
   if (receipt !== undefined) return writeReceipt(reply, receipt, replace);
   return expected === "known" && !replace ? reply.simple("DUPLICATE") : reply.queued();
 }
 
-function replaceOptions(words: Words): PublishOptions {
+function replaceOptions(words: ArgumentReader): PublishOptions {
   const replace = words.isWord("UNLESS-RUNNING") ? "unless-running" : true;
   const maxWait = words.isWord("MAXWAIT") ? { maxWaitMs: words.integer() } : {};
   const options = { replace, ...maxWait, keepTime: words.isWord("KEEPTIME") } as const;
@@ -119,7 +119,7 @@ function replaceOptions(words: Words): PublishOptions {
 /**
  * Returns the namespace's events API if the topic is on another shard and no transaction is open.
  */
-function awayEvents({ server, session }: RespClient, topic: string): EventsApi | undefined {
+function remoteEvents({ server, session }: RespClient, topic: string): EventsApi | undefined {
   const { shards } = server.engine;
   const isInside = session.isAtomic || session.transaction !== undefined;
   if (shards === undefined || isInside) return undefined;
@@ -129,17 +129,17 @@ function awayEvents({ server, session }: RespClient, topic: string): EventsApi |
 
 export function writeReceipt(reply: ReplyWriter, receipt: PublishReceipt, replace: boolean): void {
   reply.map(replace ? 5 : 4);
-  writeEntry(reply, "partition", receipt.partition);
-  writeEntry(reply, "offset", receipt.offset);
-  writeEntry(reply, "at", receipt.at);
-  writeEntry(reply, "duplicate", receipt.duplicate ? 1 : 0);
+  writeIntegerEntry(reply, "partition", receipt.partition);
+  writeIntegerEntry(reply, "offset", receipt.offset);
+  writeIntegerEntry(reply, "at", receipt.at);
+  writeIntegerEntry(reply, "duplicate", receipt.duplicate ? 1 : 0);
   if (!replace) return;
   reply.text("replaced");
   reply.text(receipt.replaced ?? "");
 }
 
 /** Estimates the number of bytes that publishing the event writes. */
-export function sizeOf(args: readonly Buffer[]): number {
+export function estimateEventBytes(args: readonly Buffer[]): number {
   return args.reduce((bytes, arg) => bytes + arg.length, EVENT_ROWS_BYTES);
 }
 
@@ -164,12 +164,12 @@ function expectChange({ session }: RespClient, selector: EventSelector): void {
 }
 
 export function parseCancel(args: readonly Buffer[]) {
-  const words = new Words(args);
+  const words = new ArgumentReader(args);
   return { kind: "cancel", selector: selectorOf(words.text(), words) } as const;
 }
 
 export function parseReschedule(client: RespClient, args: readonly Buffer[]) {
-  const words = new Words(args);
+  const words = new ArgumentReader(args);
   const topic = words.text();
   const at = time(client, words);
   return { kind: "reschedule", selector: selectorOf(topic, words), at } as const;
@@ -200,7 +200,7 @@ function change(
     const entry = eventsAuditEntry({ ...wanted, count }, account);
     if (entry !== false) void engine.users.changes.note(account, { ...entry, namespace });
   };
-  const away = awayEvents(client, selector.topic);
+  const away = remoteEvents(client, selector.topic);
   if (away !== undefined) {
     const changed = at === undefined ? away.cancel(selector) : away.reschedule(selector, at);
     return changed.then((count) => {
@@ -223,7 +223,7 @@ async function pending(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): Promise<void> {
-  const words = new Words(args);
+  const words = new ArgumentReader(args);
   const topic = words.text();
   const options = words.options(["FROM", "TO", "LIMIT", "AFTER"]);
   const given = withoutUndefined({
@@ -240,7 +240,7 @@ async function pending(
 }
 
 async function get(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): Promise<void> {
-  const words = new Words(args);
+  const words = new ArgumentReader(args);
   const events = await settledEvents(client);
   const event = await events.get(words.text(), words.text());
   if (event === undefined) reply.null();
@@ -252,7 +252,7 @@ async function state(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): Promise<void> {
-  const words = new Words(args);
+  const words = new ArgumentReader(args);
   const events = await settledEvents(client);
   const found = await events.eventState(words.text(), words.text());
   reply.value(found);
@@ -263,7 +263,7 @@ async function replay(
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): Promise<void> {
-  const words = new Words(args);
+  const words = new ArgumentReader(args);
   const topic = words.text();
   const options = words.options(["FROM", "TO", "OFFSET", "PARTITION", "COUNT"]);
   const count = options.integer("COUNT") ?? REPLAY_COUNT_DEFAULT;
@@ -298,7 +298,7 @@ function eventsOf({ server, session, account }: RespClient): EventsApi {
 }
 
 /** Parses `AT ms` or `IN ms`, and returns the absolute time. */
-function time(client: RespClient, words: Words): number {
+function time(client: RespClient, words: ArgumentReader): number {
   if (words.isWord("AT")) return words.integer();
   if (!words.isWord("IN")) throw syntaxError();
   const delay = words.integer();
@@ -307,14 +307,14 @@ function time(client: RespClient, words: Words): number {
 }
 
 /** Parses all remaining arguments as the key-value pairs of META. */
-function pairs(words: Words): Record<string, string> {
+function pairs(words: ArgumentReader): Record<string, string> {
   if (words.left === 0 || words.left % 2 !== 0) throw syntaxError();
   const entries: [string, string][] = [];
   while (words.left > 0) entries.push([words.text(), words.text()]);
   return Object.fromEntries(entries);
 }
 
-function selectorOf(topic: string, words: Words): EventSelector {
+function selectorOf(topic: string, words: ArgumentReader): EventSelector {
   if (words.left === 2 && words.isWord("PREFIX")) return { topic, prefix: words.text() };
   if (words.left > 2 && words.isWord("META")) return { topic, meta: pairs(words) };
   const ids: string[] = [];

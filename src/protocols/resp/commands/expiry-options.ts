@@ -4,26 +4,26 @@ import type { ExpireCondition } from "../../../models/keys/generic.ts";
 import { parseInt64 } from "../../../models/keys/numbers.ts";
 import { keyU48Max } from "../../../base/key.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
-import { argumentAt, wordAt } from "./arguments.ts";
+import { argumentAt, keywordAt } from "./arguments.ts";
 
 /** The unit and origin of an expiry argument. */
-export interface TimeForm {
+export interface ExpiryFormat {
   readonly unitMs: 1 | 1000;
   /** Whether the value is a Unix time rather than a duration from now. */
   readonly absolute: boolean;
 }
 
-const timeForms: ReadonlyMap<string, TimeForm> = new Map([
+const timeForms: ReadonlyMap<string, ExpiryFormat> = new Map([
   ["EX", { unitMs: 1000, absolute: false }],
   ["PX", { unitMs: 1, absolute: false }],
   ["EXAT", { unitMs: 1000, absolute: true }],
   ["PXAT", { unitMs: 1, absolute: true }],
 ]);
 
-export interface SetWords {
+export interface ParsedSetOptions {
   /** The unparsed expiry argument, if any. */
   time: Buffer | undefined;
-  form: TimeForm | undefined;
+  form: ExpiryFormat | undefined;
   only: "present" | "absent" | undefined;
   get: boolean;
   keep: boolean;
@@ -31,12 +31,12 @@ export interface SetWords {
 }
 
 /** Parses the options of SET or GETEX, starting at `args[from]`. Throws on a syntax error. */
-export function setWords(
+export function parseSetOptions(
   args: readonly Buffer[],
   from: number,
   command: "set" | "getex",
-): SetWords {
-  const words: SetWords = {
+): ParsedSetOptions {
+  const words: ParsedSetOptions = {
     time: undefined,
     form: undefined,
     only: undefined,
@@ -45,7 +45,7 @@ export function setWords(
     persist: false,
   };
   for (let at = from; at < args.length; at++) {
-    const word = wordAt(args, at);
+    const word = keywordAt(args, at);
     const form = timeForms.get(word);
     if (form !== undefined && at + 1 < args.length && mayHave(words, form)) {
       words.form = form;
@@ -58,11 +58,11 @@ export function setWords(
 /**
  * Whether an expiry option is allowed here. The same option may repeat, and the last value wins.
  */
-function mayHave(words: SetWords, form: TimeForm): boolean {
+function mayHave(words: ParsedSetOptions, form: ExpiryFormat): boolean {
   return (words.form === undefined || words.form === form) && !words.keep && !words.persist;
 }
 
-function takeWord(words: SetWords, word: string, command: "set" | "getex"): boolean {
+function takeWord(words: ParsedSetOptions, word: string, command: "set" | "getex"): boolean {
   if (command === "getex") {
     if (word !== "PERSIST" || words.form !== undefined) return false;
     words.persist = true;
@@ -76,8 +76,8 @@ function takeWord(words: SetWords, word: string, command: "set" | "getex"): bool
   return true;
 }
 
-export interface TimeContext {
-  readonly form: TimeForm;
+export interface ExpiryContext {
+  readonly form: ExpiryFormat;
   /** The current time, in Unix milliseconds. */
   readonly now: number;
   /** The command name for error messages. */
@@ -85,14 +85,14 @@ export interface TimeContext {
 }
 
 /** Parses the expiry argument of a SET-like command into Unix milliseconds. It must be positive. */
-export function futureTime(text: Buffer, { form, now, command }: TimeContext): number {
+export function parsePositiveExpiry(text: Buffer, { form, now, command }: ExpiryContext): number {
   const value = parseInt64(text);
   if (value <= 0n) throw invalidExpireTime(command);
   return expiryTime(value, { form, now, command });
 }
 
 /** Converts an expiry argument to Unix milliseconds. The result may be in the past. */
-export function expiryTime(value: bigint, { form, now, command }: TimeContext): number {
+export function expiryTime(value: bigint, { form, now, command }: ExpiryContext): number {
   const ms = value * BigInt(form.unitMs);
   const at = form.absolute ? ms : ms + BigInt(now);
   if (!isInt64(ms) || at > INT64_MAX) throw invalidExpireTime(command);
@@ -108,7 +108,7 @@ export function invalidExpireTime(command: string): ReplyError {
 export function expireCondition(args: readonly Buffer[], from: number): ExpireCondition {
   const condition = { onlyNone: false, onlySome: false, onlyLater: false, onlyEarlier: false };
   for (let at = from; at < args.length; at++) {
-    const word = wordAt(args, at);
+    const word = keywordAt(args, at);
     if (word === "NX") condition.onlyNone = true;
     else if (word === "XX") condition.onlySome = true;
     else if (word === "GT") condition.onlyLater = true;

@@ -8,19 +8,20 @@ import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { tooManyArguments, withSubcommands } from "../subcommands.ts";
-import { argumentAt, family, isWord, keyAt, wordAt } from "./arguments.ts";
+import { argumentAt, defineCommands, isKeyword, keyAt, keywordAt } from "./arguments.ts";
 import { killSubcommand } from "./scripts.ts";
 
 const adding = ["write", "denyoom", "noscript"] as const;
 const removing = ["write", "noscript"] as const;
 
-export const functionCommands = family(
+export const functionCommands = defineCommands(
   { group: "scripting", since: "7.0.0" },
   {
     function: {
       flags: ["noscript"],
       summary: "Manages libraries of Lua functions",
-      writes: ([word]) => ["LOAD", "DELETE", "FLUSH", "RESTORE"].some((each) => isWord(word, each)),
+      writes: ([word]) =>
+        ["LOAD", "DELETE", "FLUSH", "RESTORE"].some((each) => isKeyword(word, each)),
       ...withSubcommands("function", {
         load: { arity: -3, flags: adding, summary: "Stores a library", run: load },
         delete: { arity: 3, flags: removing, summary: "Removes a library", run: remove },
@@ -36,7 +37,7 @@ export const functionCommands = family(
 );
 
 function load({ server, session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const unknown = args.slice(0, -1).find((option) => !isWord(option, "REPLACE"));
+  const unknown = args.slice(0, -1).find((option) => !isKeyword(option, "REPLACE"));
   if (unknown !== undefined) throw new ReplyError(`ERR Unknown option given: ${String(unknown)}`);
   const source = keyAt(args, args.length - 1);
   const policy = args.length > 1 ? "REPLACE" : "APPEND";
@@ -51,7 +52,7 @@ function remove({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 
 function flush({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   if (args.length > 1) throw tooManyArguments("function", "flush");
-  if (!args.every((mode) => isWord(mode, "SYNC") || isWord(mode, "ASYNC"))) {
+  if (!args.every((mode) => isKeyword(mode, "SYNC") || isKeyword(mode, "ASYNC"))) {
     throw new ReplyError("ERR FUNCTION FLUSH only supports SYNC|ASYNC option");
   }
   session.writeApart(flushLibraries);
@@ -81,8 +82,8 @@ function listOptions(args: readonly Buffer[]) {
   let pattern: string | undefined;
   let withCode = false;
   for (let at = 0; at < args.length; at++) {
-    if (!withCode && isWord(args[at], "WITHCODE")) withCode = true;
-    else if (pattern === undefined && isWord(args[at], "LIBRARYNAME")) {
+    if (!withCode && isKeyword(args[at], "WITHCODE")) withCode = true;
+    else if (pattern === undefined && isKeyword(args[at], "LIBRARYNAME")) {
       if (++at === args.length) throw new ReplyError("ERR library name argument was not given");
       pattern = keyAt(args, at).toLowerCase();
     } else throw new ReplyError(`ERR Unknown argument ${String(args[at])}`);
@@ -113,7 +114,7 @@ function dump({ server, session }: RespClient, _: readonly Buffer[], reply: Repl
 
 function restore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   if (args.length > 2) throw tooManyArguments("function", "restore");
-  const policy = args.length === 2 ? wordAt(args, 1) : "APPEND";
+  const policy = args.length === 2 ? keywordAt(args, 1) : "APPEND";
   if (policy !== "FLUSH" && policy !== "APPEND" && policy !== "REPLACE") {
     const expected = "value should be either FLUSH, APPEND or REPLACE";
     throw new ReplyError(`ERR Wrong restore policy given, ${expected}.`);

@@ -18,19 +18,19 @@ import type { ReplyWriter } from "../reply-writer.ts";
 import {
   allKeys,
   argumentAt,
-  family,
+  defineCommands,
   firstKey,
   firstTwoKeys,
   int64At,
   keyAt,
   keysFrom,
-  readFast,
-  readSlow,
-  removeFast,
-  removeSlow,
+  fastReadFlags,
+  slowReadFlags,
+  fastRemoveFlags,
+  slowRemoveFlags,
 } from "./arguments.ts";
 import { expireCondition, expiryTime } from "./expiry-options.ts";
-import type { TimeForm } from "./expiry-options.ts";
+import type { ExpiryFormat } from "./expiry-options.ts";
 
 const objectKeys: KeyPositions = { first: 2, last: 2, step: 1 };
 const objectWords = [
@@ -40,12 +40,12 @@ const objectWords = [
   ["refcount", "Tells 1"],
 ] as const;
 
-export const genericCommands = family(
+export const genericCommands = defineCommands(
   { group: "generic", keys: firstKey },
   {
     del: {
       arity: -2,
-      flags: removeSlow,
+      flags: slowRemoveFlags,
       since: "1.0.0",
       summary: "Removes keys",
       keys: allKeys,
@@ -53,7 +53,7 @@ export const genericCommands = family(
     },
     unlink: {
       arity: -2,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "4.0.0",
       summary: "Removes keys",
       keys: allKeys,
@@ -61,7 +61,7 @@ export const genericCommands = family(
     },
     exists: {
       arity: -2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "1.0.0",
       summary: "Counts the keys that exist",
       keys: allKeys,
@@ -69,7 +69,7 @@ export const genericCommands = family(
     },
     touch: {
       arity: -2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "3.2.1",
       summary: "Counts the keys that exist",
       keys: allKeys,
@@ -77,77 +77,77 @@ export const genericCommands = family(
     },
     type: {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "1.0.0",
       summary: "Returns the type of a key",
       run: type,
     },
     expire: {
       arity: -3,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "1.0.0",
       summary: "Sets the time to live of a key, in seconds",
       run: expireAs({ unitMs: 1000, absolute: false }, "expire"),
     },
     pexpire: {
       arity: -3,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "2.6.0",
       summary: "Sets the time to live of a key, in milliseconds",
       run: expireAs({ unitMs: 1, absolute: false }, "pexpire"),
     },
     expireat: {
       arity: -3,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "1.2.0",
       summary: "Sets the expiry time of a key, in Unix seconds",
       run: expireAs({ unitMs: 1000, absolute: true }, "expireat"),
     },
     pexpireat: {
       arity: -3,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "2.6.0",
       summary: "Sets the expiry time of a key, in Unix milliseconds",
       run: expireAs({ unitMs: 1, absolute: true }, "pexpireat"),
     },
     ttl: {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "1.0.0",
       summary: "Returns the time to live of a key, in seconds",
-      run: tellExpiry({ unitMs: 1000, absolute: false }),
+      run: expiryReader({ unitMs: 1000, absolute: false }),
     },
     pttl: {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "2.6.0",
       summary: "Returns the time to live of a key, in milliseconds",
-      run: tellExpiry({ unitMs: 1, absolute: false }),
+      run: expiryReader({ unitMs: 1, absolute: false }),
     },
     expiretime: {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "7.0.0",
       summary: "Returns the expiry time of a key, in Unix seconds",
-      run: tellExpiry({ unitMs: 1000, absolute: true }),
+      run: expiryReader({ unitMs: 1000, absolute: true }),
     },
     pexpiretime: {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "7.0.0",
       summary: "Returns the expiry time of a key, in Unix milliseconds",
-      run: tellExpiry({ unitMs: 1, absolute: true }),
+      run: expiryReader({ unitMs: 1, absolute: true }),
     },
     persist: {
       arity: 2,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "2.2.0",
       summary: "Removes the expiry of a key",
       run: persist,
     },
     rename: {
       arity: 3,
-      flags: removeSlow,
+      flags: slowRemoveFlags,
       since: "1.0.0",
       summary: "Renames a key; overwrites the destination",
       keys: firstTwoKeys,
@@ -155,7 +155,7 @@ export const genericCommands = family(
     },
     renamenx: {
       arity: 3,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "1.0.0",
       summary: "Renames a key if the new name does not exist",
       keys: firstTwoKeys,
@@ -163,7 +163,7 @@ export const genericCommands = family(
     },
     object: {
       arity: -2,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "2.2.3",
       summary: "Returns internal details of a key",
       keys: objectKeys,
@@ -199,7 +199,7 @@ function type({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
   else reply.simple(keyTypeRow(found).name);
 }
 
-function expireAs(form: TimeForm, command: string) {
+function expireAs(form: ExpiryFormat, command: string) {
   return ({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void => {
     const condition = expireCondition(args, 2);
     const at = session.keys();
@@ -209,7 +209,7 @@ function expireAs(form: TimeForm, command: string) {
   };
 }
 
-function tellExpiry({ unitMs, absolute }: TimeForm) {
+function expiryReader({ unitMs, absolute }: ExpiryFormat) {
   return ({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void => {
     const view = session.view();
     const keys = session.keys();

@@ -19,26 +19,26 @@ import { arityError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
-  family,
+  defineCommands,
   firstKey,
   int64At,
   keyAt,
   keysFrom,
-  readFast,
-  readSlow,
-  removeFast,
-  writeFast,
+  fastReadFlags,
+  slowReadFlags,
+  fastRemoveFlags,
+  fastWriteFlags,
 } from "./arguments.ts";
-import { boundedSample, sampleCount } from "./member-arguments.ts";
+import { checkedSampleCount, parseSampleCount } from "./member-arguments.ts";
 import { hscan } from "./scan.ts";
 
-export const hashCommands = family(
+export const hashCommands = defineCommands(
   { group: "hash", keys: firstKey },
   {
     hset: {
       arity: -4,
       itemArguments: 2,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "2.0.0",
       summary: "Stores fields and returns how many of them are new",
       run: (client, args, reply) => reply.integer(setAll(client, args, "hset")),
@@ -46,7 +46,7 @@ export const hashCommands = family(
     hmset: {
       arity: -4,
       itemArguments: 2,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "2.0.0",
       summary: "Stores fields; the old form of HSET",
       run: (client, args, reply) => {
@@ -56,49 +56,49 @@ export const hashCommands = family(
     },
     hsetnx: {
       arity: 4,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "2.0.0",
       summary: "Stores a field if it does not exist",
       run: hsetnx,
     },
     hget: {
       arity: 3,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "2.0.0",
       summary: "Returns a field",
       run: hget,
     },
     hmget: {
       arity: -3,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "2.0.0",
       summary: "Returns several fields",
       run: hmget,
     },
     hgetall: {
       arity: 2,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "2.0.0",
       summary: "Returns all fields with their names",
       run: hgetall,
     },
     hkeys: {
       arity: 2,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "2.0.0",
       summary: "Returns the names of all fields",
       run: hkeys,
     },
     hvals: {
       arity: 2,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "2.0.0",
       summary: "Returns all fields without their names",
       run: hvals,
     },
     hlen: {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "2.0.0",
       summary: "Returns the number of fields",
       run: ({ session }, args, reply) => {
@@ -107,14 +107,14 @@ export const hashCommands = family(
     },
     hstrlen: {
       arity: 3,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "3.2.0",
       summary: "Returns the length of a field",
       run: ({ session }, args, reply) => reply.integer(fieldOf(session, args)?.length ?? 0),
     },
     hexists: {
       arity: 3,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "2.0.0",
       summary: "Returns whether a field exists",
       run: ({ session }, args, reply) => {
@@ -123,35 +123,35 @@ export const hashCommands = family(
     },
     hdel: {
       arity: -3,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "2.0.0",
       summary: "Removes fields, and the key with the last one",
       run: hdel,
     },
     hincrby: {
       arity: 4,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "2.0.0",
       summary: "Adds to the integer in a field",
       run: hincrby,
     },
     hincrbyfloat: {
       arity: 4,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "2.6.0",
       summary: "Adds to the floating-point number in a field",
       run: hincrbyfloat,
     },
     hrandfield: {
       arity: -2,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "6.2.0",
       summary: "Returns random fields",
       run: hrandfield,
     },
     hscan: {
       arity: -3,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "2.8.0",
       summary: "Iterates over the fields; returns some of them and a cursor",
       run: hscan,
@@ -239,7 +239,7 @@ function hincrbyfloat({ session }: RespClient, args: readonly Buffer[], reply: R
 }
 
 function hrandfield({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const count = args.length > 1 ? sampleCount(args, "WITHVALUES") : 1;
+  const count = args.length > 1 ? parseSampleCount(args, "WITHVALUES") : 1;
   const fields = allFields(session, args);
   const { random } = session;
   const population = {
@@ -248,7 +248,7 @@ function hrandfield({ session }: RespClient, args: readonly Buffer[], reply: Rep
     draw: () => fields[random.below(fields.length)] as Field,
     memberOf: ([name]: Field) => name,
   };
-  const chosen = fields.length === 0 ? [] : sample(population, boundedSample(count), random);
+  const chosen = fields.length === 0 ? [] : sample(population, checkedSampleCount(count), random);
   if (args.length > 1) writeFields(chosen, reply, args.length === 3);
   else if (chosen[0] === undefined) reply.null();
   else reply.binary(chosen[0][0]);

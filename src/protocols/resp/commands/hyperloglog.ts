@@ -6,20 +6,20 @@ import {
 } from "../../../models/keys/hyperloglog/hyperloglogs.ts";
 import {
   allKeys,
-  family,
+  defineCommands,
   firstKey,
   keyAt,
   keysFrom,
-  readSlow,
-  writeFast,
-  writeSlow,
+  slowReadFlags,
+  fastWriteFlags,
+  slowWriteFlags,
 } from "./arguments.ts";
 
-export const hyperLogLogCommands = family(
+export const hyperLogLogCommands = defineCommands(
   { group: "hyperloglog", since: "2.8.9", arity: -2 },
   {
     pfadd: {
-      flags: writeFast,
+      flags: fastWriteFlags,
       keys: firstKey,
       summary: "Adds elements to a HyperLogLog",
       run: ({ session }, args, reply) => {
@@ -29,7 +29,7 @@ export const hyperLogLogCommands = family(
       },
     },
     pfcount: {
-      flags: readSlow,
+      flags: slowReadFlags,
       keys: allKeys,
       summary: "Estimates the number of different elements in HyperLogLogs",
       run: ({ session }, args, reply) => {
@@ -37,7 +37,7 @@ export const hyperLogLogCommands = family(
       },
     },
     pfmerge: {
-      flags: writeSlow,
+      flags: slowWriteFlags,
       keys: allKeys,
       summary: "Merges HyperLogLogs into the first",
       run: ({ session }, args, reply) => {

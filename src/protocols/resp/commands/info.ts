@@ -7,12 +7,12 @@ import type { RespClient, RespServer } from "../command.ts";
 import { isCluster, knownNodes } from "../known-nodes.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { redisVersion } from "../versions.ts";
-import { family } from "./arguments.ts";
+import { defineCommands } from "./arguments.ts";
 
-type Fact = readonly [name: string, value: string | number];
+type InfoField = readonly [name: string, value: string | number];
 
 /** The sections of INFO, in output order. */
-const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>> = {
+const sections: Readonly<Record<string, (client: RespClient) => readonly InfoField[]>> = {
   server: ({ server }) => [
     ["redis_version", redisVersion],
     ["redis_mode", isCluster(server) ? "cluster" : "standalone"],
@@ -50,7 +50,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
   persistence: ({ server: { engine, clients, clock } }) => [
     ["loading", 0],
     ["async_loading", 0],
-    ["rdb_changes_since_last_save", writtenBy(engine) - clients.writtenAtSave],
+    ["rdb_changes_since_last_save", writeOperationCount(engine) - clients.writtenAtSave],
     ["rdb_bgsave_in_progress", 0],
     // Report the current time, like LASTSAVE, because every acknowledged write is already in the
     // log.
@@ -100,7 +100,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
     ];
   },
   commandstats: ({ server }) =>
-    server.clients.stats.commands.map((counts): Fact => {
+    server.clients.stats.commands.map((counts): InfoField => {
       const { name, calls, totalUs, rejected, failed } = counts;
       const each = (totalUs / Math.max(1, calls)).toFixed(2);
       const times = `calls=${calls},usec=${Math.round(totalUs)},usec_per_call=${each}`;
@@ -108,7 +108,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
       return [`cmdstat_${name.toLowerCase()}`, `${times},${errors}`];
     }),
   errorstats: ({ server }) =>
-    [...server.clients.stats.errors].map(([word, count]): Fact => {
+    [...server.clients.stats.errors].map(([word, count]): InfoField => {
       return [`errorstat_${word}`, `count=${count}`];
     }),
   latencystats: ({
@@ -118,7 +118,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
   }) => {
     return stats.commands
       .filter(({ hasTimes }) => hasTimes)
-      .map((counts): Fact => {
+      .map((counts): InfoField => {
         const times = stats.percentiles.map((p) => `p${p}=${counts.percentile(p).toFixed(3)}`);
         return [`latency_percentiles_usec_${counts.name.toLowerCase()}`, times.join(",")];
       });
@@ -131,7 +131,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
     if (!access.isUnrestricted && !access.mayEnter(name)) return [];
     const view = session.view();
     const selected = session.keys();
-    return Array.from({ length: DATABASES }).flatMap((_, database): Fact[] => {
+    return Array.from({ length: DATABASES }).flatMap((_, database): InfoField[] => {
       const keys = selected.inDatabase(database);
       const count = countKeys(view, keys.space);
       if (count === 0) return [];
@@ -143,7 +143,7 @@ const sections: Readonly<Record<string, (client: RespClient) => readonly Fact[]>
 };
 
 /** Returns the number of operations that have written data since startup. */
-export function writtenBy(engine: RespServer["engine"]): number {
+export function writeOperationCount(engine: RespServer["engine"]): number {
   return engine.shardParts?.shard.written ?? 0;
 }
 
@@ -151,7 +151,10 @@ function writeStatus(engine: RespServer["engine"]): string {
   return engine.notWritable() === undefined ? "ok" : "err";
 }
 
-function traffic({ counts, inputRate, outputRate }: RespServer["clients"], now: number): Fact[] {
+function traffic(
+  { counts, inputRate, outputRate }: RespServer["clients"],
+  now: number,
+): InfoField[] {
   const kb = (bytes: number): string => (bytes / 1024).toFixed(2);
   return [
     ["total_net_input_bytes", counts.inputBytes],
@@ -163,14 +166,14 @@ function traffic({ counts, inputRate, outputRate }: RespServer["clients"], now: 
   ];
 }
 
-function replication(client: RespClient): readonly Fact[] {
+function replication(client: RespClient): readonly InfoField[] {
   const nodes = knownNodes(client);
   const own = nodes.find(({ isSelf }) => isSelf);
   const leader = nodes.find(({ isLeader }) => isLeader);
-  const offset: Fact = ["master_repl_offset", own?.index ?? 0];
+  const offset: InfoField = ["master_repl_offset", own?.index ?? 0];
   if (own === undefined || own.isLeader) {
     const followers = nodes.filter(({ isSelf }) => !isSelf);
-    const facts = followers.map(({ host, port, index, lagMs }, at): Fact => {
+    const facts = followers.map(({ host, port, index, lagMs }, at): InfoField => {
       const lag = Math.round(lagMs / 1_000);
       return [`slave${at}`, `ip=${host},port=${port},state=online,offset=${index},lag=${lag}`];
     });
@@ -195,7 +198,7 @@ const longSections = new Set(["commandstats", "latencystats"]);
 const everything = ["all", "everything"];
 const titles: Readonly<Record<string, string>> = { cpu: "CPU" };
 
-export const infoCommands = family(
+export const infoCommands = defineCommands(
   { group: "server" },
   {
     info: {

@@ -5,14 +5,14 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { RespClient } from "../command.ts";
 import { syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { family, isWord, readFast, removeSlow } from "./arguments.ts";
+import { defineCommands, isKeyword, fastReadFlags, slowRemoveFlags } from "./arguments.ts";
 
-export const keyspaceCommands = family(
+export const keyspaceCommands = defineCommands(
   { group: "server", since: "1.0.0" },
   {
     dbsize: {
       arity: 1,
-      flags: readFast,
+      flags: fastReadFlags,
       summary: "Counts the keys of the namespace",
       run: ({ session }, _args, reply) => {
         reply.integer(countKeys(session.view(), session.keys().space));
@@ -20,7 +20,7 @@ export const keyspaceCommands = family(
     },
     flushdb: {
       arity: -1,
-      flags: removeSlow,
+      flags: slowRemoveFlags,
       summary: "Removes all keys of the namespace",
       run: (client, args, reply) => {
         const { space } = client.session.keys();
@@ -29,7 +29,7 @@ export const keyspaceCommands = family(
     },
     flushall: {
       arity: -1,
-      flags: removeSlow,
+      flags: slowRemoveFlags,
       summary: "Removes all keys of all namespaces",
       run: (client, args, reply) => flush(client, args, { reply, remove: removeKeysEverywhere }),
     },
@@ -42,7 +42,7 @@ function flush(
   how: { readonly reply: ReplyWriter; readonly remove: (tx: Transaction) => void },
 ): void {
   const [mode] = args;
-  const isMode = mode === undefined || isWord(mode, "ASYNC") || isWord(mode, "SYNC");
+  const isMode = mode === undefined || isKeyword(mode, "ASYNC") || isKeyword(mode, "SYNC");
   if (args.length > 1 || !isMode) throw syntaxError();
   const { tracking } = server.engine.keyspaceEvents;
   session.write((tx) => {

@@ -11,7 +11,7 @@ import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
 import { knownNodes } from "../known-nodes.ts";
 import type { KnownNode } from "../known-nodes.ts";
-import { family } from "./arguments.ts";
+import { defineCommands } from "./arguments.ts";
 
 const METADATA_VERSION = "1.0.0";
 const CLUSTER_NAME = "cronosdb";
@@ -104,7 +104,7 @@ const volumeSubcommands: Subcommands = {
   replication: { arity: 4, summary: "Always an error: no standbys", run: replication },
 };
 
-export const krAdminCommands = family(
+export const krAdminCommands = defineCommands(
   { group: "server", since: "0.2.0", flags: ["admin"] },
   {
     "KR.ADMIN": {

@@ -6,7 +6,7 @@ import { getString } from "../../../models/keys/strings.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { integerAt, keyAt, wordAt } from "./arguments.ts";
+import { integerAt, keyAt, keywordAt } from "./arguments.ts";
 
 /** The maximum size of the LCS table. Filling it blocks the thread for a few tenths of a second. */
 const CELLS_MAX = 32 * 1024 * 1024;
@@ -44,7 +44,7 @@ interface LcsOptions {
 function lcsOptions(args: readonly Buffer[]): LcsOptions {
   const options = { length: false, indexes: false, withLength: false, lengthMin: 0 };
   for (let at = 2; at < args.length; at++) {
-    const word = wordAt(args, at);
+    const word = keywordAt(args, at);
     if (word === "IDX") options.indexes = true;
     else if (word === "LEN") options.length = true;
     else if (word === "WITHMATCHLEN") options.withLength = true;

@@ -6,32 +6,32 @@ import type { ListEnd } from "../../../models/keys/lists/lists.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { arityError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { countedKeys } from "../command-keys.ts";
+import { numKeysSpec } from "../command-keys.ts";
 import {
-  family,
+  defineCommands,
   firstKey,
   firstTwoKeys,
-  isWord,
+  isKeyword,
   keyAt,
   keysFrom,
-  removeFast,
-  writeSlow,
+  fastRemoveFlags,
+  slowWriteFlags,
 } from "./arguments.ts";
-import { firstResult, mayWait, takeOrWait, timeoutAt } from "./blocking.ts";
-import { multiPopArguments, popCount } from "./member-arguments.ts";
+import { firstResult, mayBlock, replyOrBlock, timeoutAt } from "./blocking.ts";
+import { multiPopArguments, parsePopCount } from "./member-arguments.ts";
 
 const type = keyTypes.list;
-const plainPop = { arity: -2, flags: removeFast, keys: firstKey, since: "1.0.0" };
+const plainPop = { arity: -2, flags: fastRemoveFlags, keys: firstKey, since: "1.0.0" };
 const blockingPop = {
   arity: -3,
   flags: ["write", "noscript", "blocking"],
   keys: { first: 1, last: -2, step: 1 },
   since: "2.0.0",
 } as const;
-const plainMove = { flags: writeSlow, keys: firstTwoKeys };
-const blockingMove = { ...plainMove, flags: [...writeSlow, "noscript", "blocking"] } as const;
+const plainMove = { flags: slowWriteFlags, keys: firstTwoKeys };
+const blockingMove = { ...plainMove, flags: [...slowWriteFlags, "noscript", "blocking"] } as const;
 
-export const listPopCommands = family(
+export const listPopCommands = defineCommands(
   { group: "list" },
   {
     lpop: { ...plainPop, summary: "Removes and returns the first elements", run: pop("left") },
@@ -69,7 +69,7 @@ export const listPopCommands = family(
     lmpop: {
       arity: -4,
       flags: ["write", "movablekeys"],
-      ...countedKeys(1),
+      ...numKeysSpec(1),
       since: "7.0.0",
       summary: "Removes and returns elements of the first list that exists",
       run: (client, args, reply) => {
@@ -80,12 +80,12 @@ export const listPopCommands = family(
     blmpop: {
       arity: -5,
       flags: ["write", "blocking", "movablekeys"],
-      ...countedKeys(2),
+      ...numKeysSpec(2),
       since: "7.0.0",
       summary: "LMPOP that waits for one of the lists",
       run: (client, args, reply) => {
         const command = multiPop(client, args.slice(1), reply);
-        return takeOrWait(client, args, { ...command, type, timeoutMs: timeoutAt(args, 0) });
+        return replyOrBlock(client, args, { ...command, type, timeoutMs: timeoutAt(args, 0) });
       },
     },
   },
@@ -108,7 +108,7 @@ function popFrom(
 function pop(end: ListEnd): CommandHandler {
   return (client, args, reply) => {
     if (args.length > 2) throw arityError(end === "left" ? "lpop" : "rpop");
-    const count = popCount(args);
+    const count = parsePopCount(args);
     const popped = popFrom(client, { key: keyAt(args, 0), end, count });
     if (args.length === 1) reply.bulkOrNull(popped?.values[0]);
     else if (popped === undefined) reply.nullArray();
@@ -118,7 +118,7 @@ function pop(end: ListEnd): CommandHandler {
 
 function bpop(end: ListEnd): CommandHandler {
   return (client, args, reply) => {
-    return takeOrWait(client, args, {
+    return replyOrBlock(client, args, {
       keys: keysFrom(args.slice(0, -1), 0),
       type,
       timeoutMs: timeoutAt(args, args.length - 1),
@@ -166,8 +166,8 @@ function lmove(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
 }
 
 function blmove(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
-  const waits = mayWait(client);
-  return takeOrWait(client, args, {
+  const waits = mayBlock(client);
+  return replyOrBlock(client, args, {
     keys: [keyAt(args, 0)],
     type,
     attempt: moving(client, args),
@@ -177,7 +177,7 @@ function blmove(client: RespClient, args: readonly Buffer[], reply: ReplyWriter)
 }
 
 function endAt(args: readonly Buffer[], at: number): ListEnd {
-  if (isWord(args[at], "LEFT")) return "left";
-  if (isWord(args[at], "RIGHT")) return "right";
+  if (isKeyword(args[at], "LEFT")) return "left";
+  if (isKeyword(args[at], "RIGHT")) return "right";
   throw syntaxError();
 }

@@ -18,59 +18,64 @@ import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
-  family,
+  defineCommands,
   firstKey,
   integerAt,
-  integerFrom,
-  isWord,
+  integerAtLeast,
+  isKeyword,
   keyAt,
-  readFast,
-  readSlow,
-  removeSlow,
-  wordAt,
-  writeFast,
-  writeSlow,
+  fastReadFlags,
+  slowReadFlags,
+  slowRemoveFlags,
+  keywordAt,
+  fastWriteFlags,
+  slowWriteFlags,
 } from "./arguments.ts";
 
-export const listCommands = family(
+export const listCommands = defineCommands(
   { group: "list", keys: firstKey, since: "1.0.0" },
   {
     lpush: {
       arity: -3,
-      flags: writeFast,
+      flags: fastWriteFlags,
       summary: "Adds elements at the left end and returns the length",
       run: pushing("left", { onlyIfExists: false }),
     },
     rpush: {
       arity: -3,
-      flags: writeFast,
+      flags: fastWriteFlags,
       summary: "Adds elements at the right end and returns the length",
       run: pushing("right", { onlyIfExists: false }),
     },
     lpushx: {
       arity: -3,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "2.2.0",
       summary: "Adds elements at the left end if the list exists",
       run: pushing("left", { onlyIfExists: true }),
     },
     rpushx: {
       arity: -3,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "2.2.0",
       summary: "Adds elements at the right end if the list exists",
       run: pushing("right", { onlyIfExists: true }),
     },
     llen: {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       summary: "Returns the number of elements",
       run: (client, args, reply) => reply.integer(lengthOf(client, args)),
     },
-    lindex: { arity: 3, flags: readSlow, summary: "Returns the element at an index", run: lindex },
+    lindex: {
+      arity: 3,
+      flags: slowReadFlags,
+      summary: "Returns the element at an index",
+      run: lindex,
+    },
     lrange: {
       arity: 4,
-      flags: readSlow,
+      flags: slowReadFlags,
       summary: "Returns the elements in a range of indexes",
       run: ({ session }, args, reply) => {
         reply.value(getElements(session.view(), session.keys(), rangeOf(args)));
@@ -78,21 +83,31 @@ export const listCommands = family(
     },
     lpos: {
       arity: -3,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "6.0.6",
       summary: "Returns the indexes of matching elements",
       run: lpos,
     },
-    lset: { arity: 4, flags: writeSlow, summary: "Replaces the element at an index", run: lset },
+    lset: {
+      arity: 4,
+      flags: slowWriteFlags,
+      summary: "Replaces the element at an index",
+      run: lset,
+    },
     linsert: {
       arity: 5,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "2.2.0",
       summary: "Inserts an element before or after another",
       run: linsert,
     },
-    lrem: { arity: 4, flags: removeSlow, summary: "Removes matching elements", run: lrem },
-    ltrim: { arity: 4, flags: removeSlow, summary: "Keeps only a range of indexes", run: ltrim },
+    lrem: { arity: 4, flags: slowRemoveFlags, summary: "Removes matching elements", run: lrem },
+    ltrim: {
+      arity: 4,
+      flags: slowRemoveFlags,
+      summary: "Keeps only a range of indexes",
+      run: ltrim,
+    },
   },
 );
 
@@ -142,12 +157,12 @@ function lpos({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
   const search = { key: keyAt(args, 0), value, rank: 1, count: 1, comparedMax: 0 };
   let hasCount = false;
   for (let at = 2; at < args.length; at += 2) {
-    const word = wordAt(args, at);
+    const word = keywordAt(args, at);
     const bounds = { lowest: 0, error: `ERR ${word} can't be negative` };
     if (at + 1 === args.length) throw syntaxError();
     if (word === "RANK") search.rank = rankAt(args, at + 1);
-    else if (word === "COUNT") search.count = integerFrom(args, at + 1, bounds);
-    else if (word === "MAXLEN") search.comparedMax = integerFrom(args, at + 1, bounds);
+    else if (word === "COUNT") search.count = integerAtLeast(args, at + 1, bounds);
+    else if (word === "MAXLEN") search.comparedMax = integerAtLeast(args, at + 1, bounds);
     else throw syntaxError();
     hasCount ||= word === "COUNT";
   }
@@ -165,8 +180,8 @@ function rankAt(args: readonly Buffer[], at: number): number {
 }
 
 function linsert({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const isAfter = isWord(args[1], "AFTER");
-  if (!isAfter && !isWord(args[1], "BEFORE")) throw syntaxError();
+  const isAfter = isKeyword(args[1], "AFTER");
+  if (!isAfter && !isKeyword(args[1], "BEFORE")) throw syntaxError();
   const at = session.keys();
   const key = keyAt(args, 0);
   const pivot = argumentAt(args, 2);

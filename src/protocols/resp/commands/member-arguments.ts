@@ -2,7 +2,7 @@
 import { INT64_MAX } from "../../../base/bigints.ts";
 import type { Key } from "../../../base/key.ts";
 import { ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
-import { int64At, integerFrom, isWord, keysFrom, outOfRange } from "./arguments.ts";
+import { int64At, integerAtLeast, isKeyword, keysFrom, outOfRangeError } from "./arguments.ts";
 
 /** The maximum size of a random sample in which items may repeat. */
 const REPEATED_MAX = 1_000_000;
@@ -10,12 +10,12 @@ const REPEATED_MAX = 1_000_000;
 const popBounds = { lowest: 0, error: "ERR value is out of range, must be positive" };
 
 /** Parses the optional count after the key of LPOP, SPOP or ZPOPMIN. */
-export function popCount(args: readonly Buffer[]): number {
-  return args.length === 1 ? 1 : integerFrom(args, 1, popBounds);
+export function parsePopCount(args: readonly Buffer[]): number {
+  return args.length === 1 ? 1 : integerAtLeast(args, 1, popBounds);
 }
 
-export function positiveAt(args: readonly Buffer[], at: number, name: string): number {
-  return integerFrom(args, at, { lowest: 1, error: `ERR ${name} should be greater than 0` });
+export function positiveIntegerAt(args: readonly Buffer[], at: number, name: string): number {
+  return integerAtLeast(args, at, { lowest: 1, error: `ERR ${name} should be greater than 0` });
 }
 
 /** Parses the arguments of LMPOP and ZMPOP: numkeys key … end [COUNT count]. */
@@ -23,10 +23,10 @@ export function multiPopArguments<End>(
   args: readonly Buffer[],
   endAt: (args: readonly Buffer[], at: number) => End,
 ): { readonly keys: readonly Key[]; readonly end: End; readonly count: number } {
-  const next = 1 + positiveAt(args, 0, "numkeys");
+  const next = 1 + positiveIntegerAt(args, 0, "numkeys");
   const end = endAt(args, next);
-  const hasCount = isWord(args[next + 1], "COUNT") && next + 2 < args.length;
-  const count = hasCount ? positiveAt(args, next + 2, "count") : 1;
+  const hasCount = isKeyword(args[next + 1], "COUNT") && next + 2 < args.length;
+  const count = hasCount ? positiveIntegerAt(args, next + 2, "count") : 1;
   if (args.length > next + (hasCount ? 3 : 1)) throw syntaxError();
   return { keys: keysFrom(args.slice(0, next), 1), end, count };
 }
@@ -34,10 +34,10 @@ export function multiPopArguments<End>(
 /**
  * Parses the count of HRANDFIELD, SRANDMEMBER or ZRANDMEMBER. Only `option` may follow the count.
  */
-export function sampleCount(args: readonly Buffer[], option: string): number {
+export function parseSampleCount(args: readonly Buffer[], option: string): number {
   const count = int64At(args, 1);
-  if (count < -INT64_MAX) throw outOfRange(-INT64_MAX, INT64_MAX);
-  if (args.length > 3 || (args.length === 3 && !isWord(args[2], option))) throw syntaxError();
+  if (count < -INT64_MAX) throw outOfRangeError(-INT64_MAX, INT64_MAX);
+  if (args.length > 3 || (args.length === 3 && !isKeyword(args[2], option))) throw syntaxError();
   if (args.length === 3 && (count > INT64_MAX / 2n || count < -INT64_MAX / 2n)) {
     throw new ReplyError("ERR value is out of range");
   }
@@ -45,7 +45,7 @@ export function sampleCount(args: readonly Buffer[], option: string): number {
 }
 
 /** Returns `count`, or throws if the sample would be too large. Call it only if the key exists. */
-export function boundedSample(count: number): number {
+export function checkedSampleCount(count: number): number {
   if (count < -REPEATED_MAX) throw new TransactionError("ERR value is out of range");
   return count;
 }
@@ -54,8 +54,8 @@ export function boundedSample(count: number): number {
 export function cardinalityLimit(args: readonly Buffer[], from: number): number {
   let limit = 0;
   for (let at = from; at < args.length; at += 2) {
-    if (!isWord(args[at], "LIMIT") || at + 1 === args.length) throw syntaxError();
-    limit = integerFrom(args, at + 1, { lowest: 0, error: "ERR LIMIT can't be negative" });
+    if (!isKeyword(args[at], "LIMIT") || at + 1 === args.length) throw syntaxError();
+    limit = integerAtLeast(args, at + 1, { lowest: 0, error: "ERR LIMIT can't be negative" });
   }
   return limit;
 }

@@ -9,10 +9,10 @@ import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
-import { family } from "./arguments.ts";
+import { defineCommands } from "./arguments.ts";
 
 /** The flags of the read-only subcommands. */
-const looking = ["readonly"] as const;
+const readOnlyFlags = ["readonly"] as const;
 
 const subcommands: Subcommands = {
   create: {
@@ -25,7 +25,7 @@ const subcommands: Subcommands = {
   },
   use: {
     arity: 3,
-    flags: looking,
+    flags: readOnlyFlags,
     summary: "Selects the namespace of this connection",
     run: ({ session }, [path], reply) => {
       session.useNamespace(String(path));
@@ -34,13 +34,13 @@ const subcommands: Subcommands = {
   },
   current: {
     arity: 2,
-    flags: looking,
+    flags: readOnlyFlags,
     summary: "Returns the namespace of this connection",
     run: ({ session }, _args, reply) => reply.text(session.namespaceName),
   },
   exists: {
     arity: 3,
-    flags: looking,
+    flags: readOnlyFlags,
     summary: "Returns whether a namespace exists",
     run: ({ session }, [path], reply) => {
       const exists = session.readApart((view) => namespaceExistsIn(view, String(path)));
@@ -49,7 +49,7 @@ const subcommands: Subcommands = {
   },
   list: {
     arity: -2,
-    flags: looking,
+    flags: readOnlyFlags,
     summary: "Lists the child namespaces of one, or of the top, that the user may use",
     run: list,
   },
@@ -76,7 +76,7 @@ const subcommands: Subcommands = {
   },
 };
 
-export const namespaceCommands = family(
+export const namespaceCommands = defineCommands(
   { group: "namespace" },
   {
     NAMESPACE: {

@@ -1,11 +1,11 @@
 /** Implements the pub/sub commands for channels, patterns and shard channels. */
 import type { SubscriptionKind } from "../../../engine/keys/pubsub.ts";
 import type { CommandHandler } from "../command.ts";
-import { publish } from "../messages.ts";
+import { publishMessage } from "../messages.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { tooManyArguments, withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
-import { family } from "./arguments.ts";
+import { defineCommands } from "./arguments.ts";
 
 const subscriberFlags = ["pubsub", "noscript", "loading", "stale", "when-subscribed"] as const;
 const shardKeys = { first: 1, last: -1, step: 1 } as const;
@@ -40,7 +40,7 @@ const pubsubSubcommands: Subcommands = {
   },
 };
 
-export const pubsubCommands = family(
+export const pubsubCommands = defineCommands(
   { group: "pubsub" },
   {
     subscribe: {
@@ -113,7 +113,7 @@ export const pubsubCommands = family(
 
 function publishTo(kind: "channel" | "shard"): CommandHandler {
   return (client, [channel, payload = Buffer.alloc(0)], reply) => {
-    const listeners = publish(client, { kind, channel: binary(channel), payload });
+    const listeners = publishMessage(client, { kind, channel: binary(channel), payload });
     if (typeof listeners !== "number") return listeners.then((count) => reply.integer(count));
     reply.integer(listeners);
     return undefined;

@@ -10,12 +10,12 @@ import type { EventResult } from "../../../models/events/results/event-results.t
 import type { RespClient } from "../command.ts";
 import { unblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { Words } from "../words.ts";
-import { family } from "./arguments.ts";
-import { ifKnown } from "./consumers.ts";
-import { waitOf } from "./take.ts";
+import { ArgumentReader } from "../words.ts";
+import { defineCommands } from "./arguments.ts";
+import { ignoreNotFound } from "./consumers.ts";
+import { blockTimeoutMs } from "./take.ts";
 
-export const resultCommands = family(
+export const resultCommands = defineCommands(
   { group: "event", since: "0.2.0" },
   {
     "EVENT.PROGRESS": {
@@ -34,21 +34,21 @@ export const resultCommands = family(
 );
 
 async function reportProgress(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
-  const words = new Words(args);
+  const words = new ArgumentReader(args);
   const events = client.server.engine.eventsOf(client.session.namespace.name);
   const stored = events.reportProgress(words.text(), words.text()).then(() => 1);
-  reply.integer((await ifKnown(stored)) ?? 0);
+  reply.integer((await ignoreNotFound(stored)) ?? 0);
 }
 
 async function readResult(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) {
   const { server, session } = client;
-  const words = new Words(args);
+  const words = new ArgumentReader(args);
   const topic = words.text();
   const id = words.text();
   const options = words.options(["BLOCK", "UPDATES"]);
   const knownUpdates = options.integer("UPDATES");
   // A transaction must not stay open while it waits for other clients.
-  const waitMs = session.transaction === undefined ? waitOf(options.integer("BLOCK")) : 0;
+  const waitMs = session.transaction === undefined ? blockTimeoutMs(options.integer("BLOCK")) : 0;
   const events = server.engine.eventsOf(session.namespace.name);
   const wait = new AbortController();
   client.cancelWait = (why) => wait.abort(why);

@@ -14,10 +14,17 @@ import { shortened } from "../../../models/keys/rows.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { argumentAt, family, integerAt, keyAt, readSlow, wordAt } from "./arguments.ts";
+import {
+  argumentAt,
+  defineCommands,
+  integerAt,
+  keyAt,
+  slowReadFlags,
+  keywordAt,
+} from "./arguments.ts";
 
-export const scanCommands = family(
-  { group: "generic", flags: readSlow },
+export const scanCommands = defineCommands(
+  { group: "generic", flags: slowReadFlags },
   {
     keys: {
       arity: 2,
@@ -48,7 +55,7 @@ const PAGE_KEYS = 1000;
 /**
  * A hash or sorted set with at most this many short elements is returned in one call, as in Redis.
  */
-export const WHOLE_ELEMENTS_MAX = 128;
+export const SINGLE_PAGE_ELEMENTS_MAX = 128;
 const SHORT_BYTES_MAX = 64;
 
 interface ScanOptions {
@@ -67,51 +74,58 @@ function keys({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
   while (from !== undefined) {
     const page: KeyPage = listKeys(session.view(), session.keys(), { from, limit: PAGE_KEYS });
     for (const { key } of page.keys) if (globMatches(pattern, key)) found.push(key);
-    from = page.next !== undefined && isBehind(page.next, prefix) ? undefined : page.next;
+    from = page.next !== undefined && isPastPrefix(page.next, prefix) ? undefined : page.next;
   }
   reply.binaries(found);
 }
 
 function scan({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const { cursor, options } = scanRequest(args);
+  const { cursor, options } = parseScanRequest(args);
   const { cursors } = session.keys().watcher;
   const of = session.keys().space.headers;
   const prefix = options.match === undefined ? "" : globPrefix(options.match);
   const from = cursors.find(cursor, of) || shortenedPrefix(prefix);
   const page = listKeys(session.view(), session.keys(), { from, limit: options.count });
-  const found = page.keys.filter(({ key, type }) => isWanted(options, key, type));
-  const isEnd = page.next === undefined || isBehind(page.next, prefix);
+  const found = page.keys.filter(({ key, type }) => matchesScanOptions(options, key, type));
+  const isEnd = page.next === undefined || isPastPrefix(page.next, prefix);
   reply.array(2);
   reply.text(isEnd ? "0" : String(cursors.add(of, page.next as Key)));
   reply.array(found.length);
   for (const { key } of found) reply.binary(key);
 }
 
-export function scanRequest(args: readonly Buffer[]): { cursor: number; options: ScanOptions } {
+export function parseScanRequest(args: readonly Buffer[]): {
+  cursor: number;
+  options: ScanOptions;
+} {
   const cursor = cursorOf(argumentAt(args, 0));
   return { cursor, options: scanOptions(args, { from: 1, withType: true }) };
 }
 
-export function isWanted({ match, type: name }: ScanOptions, key: Key, type: number): boolean {
+export function matchesScanOptions(
+  { match, type: name }: ScanOptions,
+  key: Key,
+  type: number,
+): boolean {
   if (name !== undefined && typeNames.get(name) !== type) return false;
   return match === undefined || globMatches(match, key);
 }
 
 /** Returns the scan position at which the keys with this prefix start. */
 function shortenedPrefix(prefix: Key): Key {
-  return shortened(prefix).slice(0, SAME_BYTES_MAX);
+  return shortened(prefix).slice(0, VERBATIM_BYTES_MAX);
 }
 
 /** The number of leading key bytes that are stored verbatim, even when a long key is shortened. */
-const SAME_BYTES_MAX = 800;
+const VERBATIM_BYTES_MAX = 800;
 
 /** Whether the scan position `next` is past all keys with this prefix. */
-function isBehind(next: Key, prefix: Key): boolean {
-  const start = prefix.slice(0, SAME_BYTES_MAX);
+function isPastPrefix(next: Key, prefix: Key): boolean {
+  const start = prefix.slice(0, VERBATIM_BYTES_MAX);
   return next.slice(0, start.length) > start;
 }
 
-export interface Scanned<T> {
+export interface ScanSource<T> {
   readonly nameOf: (item: T) => Key;
   /** Returns the page that starts at `from`. The empty string selects the first page. */
   readonly page: (from: Key, limit: number) => MemberPage<T>;
@@ -121,7 +135,7 @@ export interface Scanned<T> {
 export function scanElements<T>(
   { session }: RespClient,
   args: readonly Buffer[],
-  open: () => Scanned<T> | undefined,
+  open: () => ScanSource<T> | undefined,
 ): { readonly cursor: string; readonly items: readonly T[] } {
   const cursor = cursorOf(argumentAt(args, 1));
   const scanned = open();
@@ -143,7 +157,7 @@ export function scanElements<T>(
  * Returns all elements, or undefined if any is long. Redis honours COUNT in that case, and programs
  * rely on it for paging.
  */
-export function ifAllShort<T>(elements: Iterable<T>, bytesOf: (item: T) => number) {
+export function collectIfAllShort<T>(elements: Iterable<T>, bytesOf: (item: T) => number) {
   const items: T[] = [];
   for (const item of elements) {
     if (bytesOf(item) > SHORT_BYTES_MAX) return undefined;
@@ -159,10 +173,10 @@ export function hscan(client: RespClient, args: readonly Buffer[], reply: ReplyW
     const length = countFields(session.view(), session.keys(), key);
     const whole = (): Field[] | undefined => {
       const fields = listFields(session.view(), session.keys(), { key, limit: length });
-      return ifAllShort(fields, ([name, value]) => Math.max(name.length, value.length));
+      return collectIfAllShort(fields, ([name, value]) => Math.max(name.length, value.length));
     };
     const page = (from: Key, limit: number): MemberPage<Field> => {
-      const all = from === "" && length <= WHOLE_ELEMENTS_MAX && whole();
+      const all = from === "" && length <= SINGLE_PAGE_ELEMENTS_MAX && whole();
       if (all) return { items: all, next: undefined };
       const after = from === "" ? {} : { after: from.slice(1) };
       const found = listFields(session.view(), session.keys(), { key, limit: limit + 1, ...after });
@@ -193,7 +207,7 @@ function scanOptions(
   };
   for (let at = from; at < args.length; at += 2) {
     if (at + 1 >= args.length) throw syntaxError();
-    const word = wordAt(args, at);
+    const word = keywordAt(args, at);
     if (word === "MATCH") options.match = keyAt(args, at + 1);
     else if (word === "TYPE" && withType) options.type = keyAt(args, at + 1).toLowerCase();
     else if (word === "COUNT") {

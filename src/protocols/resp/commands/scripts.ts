@@ -2,15 +2,15 @@
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import { RowsLockedError } from "../../../shard/spread.ts";
-import { countedKeys } from "../command-keys.ts";
+import { numKeysSpec } from "../command-keys.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
-import { needsOtherShards, OnOtherShard } from "../routing/script-places.ts";
+import { needsOtherShards, OtherShardError } from "../routing/script-places.ts";
 import { scriptCallOf, writeResult } from "../scripts/evaluation.ts";
 import { ScriptCommands } from "../scripts/script-commands.ts";
 import { withSubcommands } from "../subcommands.ts";
-import { family, isWord, keyAt, keysFrom } from "./arguments.ts";
+import { defineCommands, isKeyword, keyAt, keysFrom } from "./arguments.ts";
 
 /**
  * After this many retries on locked keys, a script runs in a transaction that locks all its keys.
@@ -32,7 +32,7 @@ export const killSubcommand = {
   },
 };
 
-export const scriptCommands = family(
+export const scriptCommands = defineCommands(
   { group: "scripting", since: "2.6.0" },
   {
     eval: { ...evaluating("eval"), summary: "Runs a Lua script atomically" },
@@ -48,9 +48,10 @@ export const scriptCommands = family(
     script: {
       flags: ["noscript"],
       summary: "Manages stored scripts",
-      writes: ([word]) => isWord(word, "LOAD") || isWord(word, "FLUSH"),
+      writes: ([word]) => isKeyword(word, "LOAD") || isKeyword(word, "FLUSH"),
       // Cache the source now, because an EVALSHA later in the same MULTI may run on another shard.
-      prepare: (client, [word, ...args]) => void (isWord(word, "LOAD") && remember(client, args)),
+      prepare: (client, [word, ...args]) =>
+        void (isKeyword(word, "LOAD") && remember(client, args)),
       ...withSubcommands("script", {
         load: {
           arity: 3,
@@ -76,7 +77,10 @@ export const scriptCommands = family(
 );
 
 function flush({ server, session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  if (args.length > 1 || !args.every((mode) => isWord(mode, "SYNC") || isWord(mode, "ASYNC"))) {
+  if (
+    args.length > 1 ||
+    !args.every((mode) => isKeyword(mode, "SYNC") || isKeyword(mode, "ASYNC"))
+  ) {
     throw new ReplyError("ERR SCRIPT FLUSH only support SYNC|ASYNC option");
   }
   server.engine.scripts.flush(session);
@@ -95,7 +99,7 @@ function evaluating(name: string) {
   };
   const flags = isReadOnlyForm ? (["readonly", ...evalFlags] as const) : evalFlags;
   const prepare = hasSource ? { prepare: remember } : {};
-  return { arity: -3, flags, writes: () => !isReadOnlyForm, ...countedKeys(2), ...prepare, run };
+  return { arity: -3, flags, writes: () => !isReadOnlyForm, ...numKeysSpec(2), ...prepare, run };
 }
 
 function evaluate(
@@ -115,10 +119,10 @@ function evaluate(
     return undefined;
   } catch (error) {
     if (router === undefined || !needsOtherShards(error)) throw error;
-    if (session.isAtomic) throw new OnOtherShard();
+    if (session.isAtomic) throw new OtherShardError();
     reply.rewind(length);
     if (!(error instanceof RowsLockedError) || reruns >= RERUNS_MAX) {
-      const shard = error instanceof OnOtherShard ? error.shard : undefined;
+      const shard = error instanceof OtherShardError ? error.shard : undefined;
       const whole = shard === undefined ? undefined : { shard, args: evaluation.words };
       return router.spreadScript(evaluation, whole).then((all) => reply.raw(all));
     }

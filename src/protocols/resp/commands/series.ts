@@ -18,10 +18,10 @@ import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { SeriesFeeds } from "../series-feeds.ts";
-import { Words } from "../words.ts";
-import { family } from "./arguments.ts";
+import { ArgumentReader } from "../words.ts";
+import { defineCommands } from "./arguments.ts";
 
-export const seriesCommands = family(
+export const seriesCommands = defineCommands(
   { group: "event", since: "0.1.0", flags: ["pubsub"] },
   {
     "SERIES.STREAM": {
@@ -38,7 +38,7 @@ export const seriesCommands = family(
 );
 
 function stream(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const words = new Words(args);
+  const words = new ArgumentReader(args);
   const database = words.text();
   const text = words.text();
   const token = words.options(["TOKEN"]).text("TOKEN");
@@ -59,5 +59,5 @@ function stream(client: RespClient, args: readonly Buffer[], reply: ReplyWriter)
 }
 
 function unstream(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  reply.integer(SeriesFeeds.of(client).end(new Words(args).text()) ? 1 : 0);
+  reply.integer(SeriesFeeds.of(client).end(new ArgumentReader(args).text()) ? 1 : 0);
 }

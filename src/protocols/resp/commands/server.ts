@@ -4,11 +4,11 @@ import type { RespClient } from "../command.ts";
 import { knownNodes } from "../known-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { family, integerAt } from "./arguments.ts";
+import { defineCommands, integerAt } from "./arguments.ts";
 
-const WAIT_LOOK_MS = 50;
+const WAIT_POLL_MS = 50;
 
-export const serverCommands = family(
+export const serverCommands = defineCommands(
   { group: "server" },
   {
     time: {
@@ -92,7 +92,7 @@ function wait(
   };
   const look = async (): Promise<void> => {
     while (!waiting.isOver && count() < wanted && clock.monotonic() < until) {
-      await sleep(clock, WAIT_LOOK_MS);
+      await sleep(clock, WAIT_POLL_MS);
     }
     client.cancelWait = undefined;
     reply.integer(count());

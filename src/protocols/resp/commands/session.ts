@@ -1,13 +1,13 @@
 /** Implements SESSION.ATTRIBUTE and SESSION.CLOSE. */
 import type { RespClient } from "../command.ts";
-import { arityError, notAnInteger, ReplyError, syntaxError } from "../reply-error.ts";
+import { arityError, notAnIntegerError, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { family } from "./arguments.ts";
+import { defineCommands } from "./arguments.ts";
 
 /** The maximum LIMIT of a query. */
 const LIMIT_MAX = 10_000;
 
-export const sessionCommands = family(
+export const sessionCommands = defineCommands(
   { group: "session", since: "0.2.0", flags: ["fast"] },
   {
     "SESSION.ATTRIBUTE": {
@@ -81,7 +81,7 @@ function set({ attributes }: RespClient, name: string, value: string): void {
 
 function limit(value: string): number {
   if (!/^-?\d{1,15}$/.test(value)) {
-    throw notAnInteger();
+    throw notAnIntegerError();
   }
   const count = Number(value);
   if (count <= 0) throw new ReplyError("ERR 'limit' must be greater than 0");

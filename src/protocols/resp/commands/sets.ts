@@ -13,81 +13,81 @@ import {
   storeSet,
 } from "../../../models/keys/sets/sets.ts";
 import type { SetOperation } from "../../../models/keys/sets/sets.ts";
-import { countedKeys } from "../command-keys.ts";
+import { numKeysSpec } from "../command-keys.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
   allKeys,
-  family,
+  defineCommands,
   firstKey,
   firstTwoKeys,
   keyAt,
   keysFrom,
-  readFast,
-  readSlow,
-  removeFast,
-  writeFast,
-  writeSlow,
+  fastReadFlags,
+  slowReadFlags,
+  fastRemoveFlags,
+  fastWriteFlags,
+  slowWriteFlags,
 } from "./arguments.ts";
 import {
-  boundedSample,
+  checkedSampleCount,
   cardinalityLimit,
   countUpTo,
-  popCount,
-  positiveAt,
-  sampleCount,
+  parsePopCount,
+  positiveIntegerAt,
+  parseSampleCount,
 } from "./member-arguments.ts";
-import { ifAllShort, scanElements } from "./scan.ts";
+import { collectIfAllShort, scanElements } from "./scan.ts";
 
-export const setCommands = family(
+export const setCommands = defineCommands(
   { group: "set", keys: firstKey },
   {
     sadd: {
       arity: -3,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "1.0.0",
       summary: "Adds members and returns how many of them are new",
       run: changing(addToSet),
     },
     srem: {
       arity: -3,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "1.0.0",
       summary: "Removes members and returns how many of them existed",
       run: changing(removeFromSet),
     },
     scard: {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "1.0.0",
       summary: "Counts the members of a set",
       run: (client, args, reply) => reply.integer(setAt(client, args)?.size ?? 0),
     },
     sismember: {
       arity: 3,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "1.0.0",
       summary: "Returns whether a set has a member",
       run: sismember,
     },
     smismember: {
       arity: -3,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "6.2.0",
       summary: "Returns for each member whether a set has it",
       run: smismember,
     },
     smembers: {
       arity: 2,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "1.0.0",
       summary: "Returns all members of a set",
       run: combining("inter"),
     },
     smove: {
       arity: 4,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "1.0.0",
       summary: "Moves a member to another set",
       keys: firstTwoKeys,
@@ -95,28 +95,28 @@ export const setCommands = family(
     },
     spop: {
       arity: -2,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "1.0.0",
       summary: "Removes and returns random members",
       run: spop,
     },
     srandmember: {
       arity: -2,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "1.0.0",
       summary: "Returns random members",
       run: srandmember,
     },
     sscan: {
       arity: -3,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "2.8.0",
       summary: "Iterates over a set; returns some members and a cursor",
       run: sscan,
     },
     sinter: {
       arity: -2,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "1.0.0",
       summary: "Returns the intersection of sets",
       keys: allKeys,
@@ -124,7 +124,7 @@ export const setCommands = family(
     },
     sunion: {
       arity: -2,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "1.0.0",
       summary: "Returns the union of sets",
       keys: allKeys,
@@ -132,7 +132,7 @@ export const setCommands = family(
     },
     sdiff: {
       arity: -2,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "1.0.0",
       summary: "Returns the members of the first set that the others lack",
       keys: allKeys,
@@ -140,7 +140,7 @@ export const setCommands = family(
     },
     sinterstore: {
       arity: -3,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "1.0.0",
       summary: "Stores the intersection of sets",
       keys: allKeys,
@@ -148,7 +148,7 @@ export const setCommands = family(
     },
     sunionstore: {
       arity: -3,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "1.0.0",
       summary: "Stores the union of sets",
       keys: allKeys,
@@ -156,7 +156,7 @@ export const setCommands = family(
     },
     sdiffstore: {
       arity: -3,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "1.0.0",
       summary: "Stores the members of the first set that the others lack",
       keys: allKeys,
@@ -168,7 +168,7 @@ export const setCommands = family(
       since: "7.0.0",
       summary: "Counts the intersection of sets",
       keys: "none",
-      ...countedKeys(1),
+      ...numKeysSpec(1),
       run: sintercard,
     },
   },
@@ -204,7 +204,7 @@ function smove({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
 
 function spop({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   if (args.length > 2) throw syntaxError();
-  const count = popCount(args);
+  const count = parsePopCount(args);
   const keys = session.keys();
   const pop = { key: keyAt(args, 0), count, random: session.random };
   const members = session.write((tx) => popFromSet(tx, keys, pop));
@@ -215,9 +215,9 @@ function spop({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 
 function srandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   if (args.length > 2) throw syntaxError();
-  const count = args.length === 2 ? sampleCount(args, "") : 1;
+  const count = args.length === 2 ? parseSampleCount(args, "") : 1;
   const { random } = client.session;
-  const members = setAt(client, args)?.sample(boundedSample(count), random) ?? [];
+  const members = setAt(client, args)?.sample(checkedSampleCount(count), random) ?? [];
   if (args.length === 2) reply.binaries(members);
   else if (members[0] === undefined) reply.null();
   else reply.binary(members[0]);
@@ -231,7 +231,7 @@ function sscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
         nameOf: (member) => member,
         page: (from, limit) => {
           if (set.size > ORDERED_INTEGERS_MAX || from !== "") return set.page(from, limit);
-          const all = ifAllShort(set.members(), (member) => member.length);
+          const all = collectIfAllShort(set.members(), (member) => member.length);
           // Redis 7.0 returns only integer sets in one call, and clients expect that version's
           // paging.
           if (all?.every(isInteger) !== true) return set.page(from, limit);
@@ -265,7 +265,7 @@ function storing(operation: SetOperation): CommandHandler {
 }
 
 function sintercard(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const count = positiveAt(args, 0, "numkeys");
+  const count = positiveIntegerAt(args, 0, "numkeys");
   if (count >= args.length) {
     throw new ReplyError("ERR Number of keys can't be greater than number of args");
   }

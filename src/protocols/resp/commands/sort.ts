@@ -7,17 +7,25 @@ import { sortKey, storeSort } from "../../../models/keys/sort.ts";
 import type { SortRequest } from "../../../models/keys/sort.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
-import { family, firstKey, integerAt, keyAt, readSlow, wordAt, writeSlow } from "./arguments.ts";
+import {
+  defineCommands,
+  firstKey,
+  integerAt,
+  keyAt,
+  slowReadFlags,
+  keywordAt,
+  slowWriteFlags,
+} from "./arguments.ts";
 
 const unknown = { type: "unknown", spec: {} };
 const keySearch = { begin: unknown, find: unknown };
 const optionArguments = new Map(Object.entries({ LIMIT: 2, BY: 1, GET: 1, STORE: 1 }));
 
-export const sortCommands = family(
+export const sortCommands = defineCommands(
   { group: "generic", arity: -2, keys: firstKey, keySearch },
   {
     sort: {
-      flags: [...writeSlow, "movablekeys"],
+      flags: [...slowWriteFlags, "movablekeys"],
       since: "1.0.0",
       summary: "Returns or stores the sorted elements of a list, set or sorted set",
       findKeys: (args) => {
@@ -28,7 +36,7 @@ export const sortCommands = family(
       run: sortAs("sort"),
     },
     sort_ro: {
-      flags: [...readSlow, "movablekeys"],
+      flags: [...slowReadFlags, "movablekeys"],
       since: "7.0.0",
       summary: "Returns the sorted elements of a list, set or sorted set",
       readsOtherKeys: hasPatterns,
@@ -44,7 +52,7 @@ export const sortCommands = family(
 function optionsIn(args: readonly Buffer[]) {
   const options: { readonly word: string; readonly at: number }[] = [];
   for (let at = 1; at < args.length;) {
-    const word = wordAt(args, at++);
+    const word = keywordAt(args, at++);
     const end = at + (optionArguments.get(word) ?? 0);
     options.push({ word: end <= args.length ? word : "", at });
     at = end;

@@ -25,50 +25,50 @@ import {
   allKeys,
   argumentAt,
   everySecondKey,
-  family,
+  defineCommands,
   firstKey,
   firstTwoKeys,
   int64At,
   integerAt,
   keyAt,
   keysFrom,
-  readFast,
-  readSlow,
-  removeFast,
-  writeFast,
-  writeSlow,
+  fastReadFlags,
+  slowReadFlags,
+  fastRemoveFlags,
+  fastWriteFlags,
+  slowWriteFlags,
 } from "./arguments.ts";
-import { futureTime, setWords } from "./expiry-options.ts";
-import type { SetWords, TimeForm } from "./expiry-options.ts";
+import { parsePositiveExpiry, parseSetOptions } from "./expiry-options.ts";
+import type { ParsedSetOptions, ExpiryFormat } from "./expiry-options.ts";
 import { lcs } from "./lcs.ts";
 
-export const stringCommands = family(
+export const stringCommands = defineCommands(
   { group: "string", keys: firstKey },
   {
     get: {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "1.0.0",
       summary: "Returns the string of a key",
       run: get,
     },
     set: {
       arity: -3,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "1.0.0",
       summary: "Stores a string, whatever the key held before",
       run: set,
     },
     setnx: {
       arity: 3,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "1.0.0",
       summary: "Stores a string if the key does not exist",
       run: setnx,
     },
     setex: {
       arity: 4,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "2.0.0",
       summary: "Stores a string with a time to live in seconds",
       run: (client, args, reply) =>
@@ -76,35 +76,35 @@ export const stringCommands = family(
     },
     psetex: {
       arity: 4,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "2.6.0",
       summary: "Stores a string with a time to live in milliseconds",
       run: (client, args, reply) => setExpiring(client, args, { reply, unitMs: 1, name: "psetex" }),
     },
     getex: {
       arity: -2,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "6.2.0",
       summary: "Returns the string of a key and sets its expiry time",
       run: getex,
     },
     getdel: {
       arity: 2,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "6.2.0",
       summary: "Returns the string of a key and removes the key",
       run: getdel,
     },
     getset: {
       arity: 3,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "1.0.0",
       summary: "Stores a string and returns the previous one",
       run: getset,
     },
     mget: {
       arity: -2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "1.0.0",
       summary: "Returns the strings of several keys",
       keys: allKeys,
@@ -112,7 +112,7 @@ export const stringCommands = family(
     },
     mset: {
       arity: -3,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "1.0.1",
       summary: "Stores several strings at once",
       keys: everySecondKey,
@@ -120,7 +120,7 @@ export const stringCommands = family(
     },
     msetnx: {
       arity: -3,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "1.0.1",
       summary: "Stores several strings if none of the keys exists",
       keys: everySecondKey,
@@ -128,56 +128,56 @@ export const stringCommands = family(
     },
     append: {
       arity: 3,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "2.0.0",
       summary: "Appends to a string and returns its length",
       run: append,
     },
     strlen: {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "2.2.0",
       summary: "Returns the length of a string",
       run: strlen,
     },
     getrange: {
       arity: 4,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "2.4.0",
       summary: "Returns a part of a string",
       run: getrange,
     },
     substr: {
       arity: 4,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "1.0.0",
       summary: "Returns a part of a string; the old form of GETRANGE",
       run: getrange,
     },
     setrange: {
       arity: 4,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "2.2.0",
       summary: "Overwrites a part of a string and returns its length",
       run: setrange,
     },
     incr: {
       arity: 2,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "1.0.0",
       summary: "Adds one to an integer",
       run: (client, args, reply) => increment(client, keyAt(args, 0), { reply, by: 1n }),
     },
     decr: {
       arity: 2,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "1.0.0",
       summary: "Subtracts one from an integer",
       run: (client, args, reply) => increment(client, keyAt(args, 0), { reply, by: -1n }),
     },
     incrby: {
       arity: 3,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "1.0.0",
       summary: "Adds to an integer",
       run: (client, args, reply) => {
@@ -186,21 +186,21 @@ export const stringCommands = family(
     },
     decrby: {
       arity: 3,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "1.0.0",
       summary: "Subtracts from an integer",
       run: decrby,
     },
     incrbyfloat: {
       arity: 3,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "2.6.0",
       summary: "Adds to a floating-point number",
       run: incrbyfloat,
     },
     lcs: {
       arity: -3,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "7.0.0",
       summary: "Finds the longest common subsequence of two strings",
       keys: firstTwoKeys,
@@ -224,7 +224,7 @@ function set({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrite
     reply.ok();
     return;
   }
-  const words = setWords(args, 2, "set");
+  const words = parseSetOptions(args, 2, "set");
   const expiry = newExpiry(words, { now: at.now, command: "set" });
   const { only, get: wantsOld } = words;
   const options = { key, value, expiry: words.keep ? "keep" : expiry, wantsOld } as const;
@@ -238,11 +238,11 @@ function set({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrite
 
 /** Returns the expiry time that the options request, or "none". */
 function newExpiry(
-  { time, form }: SetWords,
+  { time, form }: ParsedSetOptions,
   { now, command }: { readonly now: number; readonly command: string },
 ): number | "none" {
   if (time === undefined || form === undefined) return "none";
-  return futureTime(time, { form, now, command });
+  return parsePositiveExpiry(time, { form, now, command });
 }
 
 function setnx({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -261,15 +261,19 @@ function setExpiring(
   form: { readonly reply: ReplyWriter; readonly unitMs: 1 | 1000; readonly name: string },
 ): void {
   const at = session.keys();
-  const time: TimeForm = { unitMs: form.unitMs, absolute: false };
-  const expiry = futureTime(argumentAt(args, 1), { form: time, now: at.now, command: form.name });
+  const time: ExpiryFormat = { unitMs: form.unitMs, absolute: false };
+  const expiry = parsePositiveExpiry(argumentAt(args, 1), {
+    form: time,
+    now: at.now,
+    command: form.name,
+  });
   const change = { key: keyAt(args, 0), value: argumentAt(args, 2), expiry };
   session.write((tx) => setStringIf(tx, at, change));
   form.reply.ok();
 }
 
 function getex({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const words = setWords(args, 1, "getex");
+  const words = parseSetOptions(args, 1, "getex");
   const at = session.keys();
   const key = keyAt(args, 0);
   const value = getString(session.view(), at, key);

@@ -13,14 +13,14 @@ import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { RespClient } from "../command.ts";
 import { syntaxError, unblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { Words } from "../words.ts";
+import { ArgumentReader } from "../words.ts";
 import { writeEvent } from "../write-event.ts";
-import { family } from "./arguments.ts";
+import { defineCommands } from "./arguments.ts";
 
 /** The maximum finite timeout, which is the longest delay that a timer supports. */
 const BLOCK_MS_MAX = 2 ** 31 - 1;
 
-export const takeCommands = family(
+export const takeCommands = defineCommands(
   { group: "event" },
   {
     "EVENT.TAKE": {
@@ -39,14 +39,14 @@ async function take(
   reply: ReplyWriter,
 ): Promise<void> {
   const { server, session } = client;
-  const words = new Words(args);
+  const words = new ArgumentReader(args);
   const topic = words.text();
   const options = words.options(["GROUP", "COUNT", "BLOCK"]);
   const group = options.text("GROUP");
   if (group === undefined) throw syntaxError();
   const count = options.integer("COUNT") ?? 1;
   // A transaction must not stay open while it waits for other clients.
-  const waitMs = session.transaction === undefined ? waitOf(options.integer("BLOCK")) : 0;
+  const waitMs = session.transaction === undefined ? blockTimeoutMs(options.integer("BLOCK")) : 0;
   const events = server.engine.eventsOf(session.namespace.name);
   await session.settled();
   const consumption = { topic, group, namespace: session.namespace.name };
@@ -66,7 +66,7 @@ async function take(
     }
     writeDeliveries(reply, deliveries);
     client.connection.whenSent((isSent) => {
-      if (!isSent) giveBack(client, deliveries);
+      if (!isSent) requeueDeliveries(client, deliveries);
     });
   } finally {
     client.consumes.delete(consumption);
@@ -75,7 +75,7 @@ async function take(
 }
 
 /** Requeues deliveries that the client never received, without counting an attempt. */
-function giveBack({ server }: RespClient, deliveries: readonly EncodedDelivery[]): void {
+function requeueDeliveries({ server }: RespClient, deliveries: readonly EncodedDelivery[]): void {
   const outcome = { ok: false, error: "", delayMs: 0, isPostponed: true } as const;
   for (const { deliveryId } of deliveries) {
     // If this write fails, the delivery times out instead.
@@ -83,7 +83,7 @@ function giveBack({ server }: RespClient, deliveries: readonly EncodedDelivery[]
   }
 }
 
-export function waitOf(block: number | undefined): number {
+export function blockTimeoutMs(block: number | undefined): number {
   if (block === undefined) return 0;
   return block === 0 ? Number.POSITIVE_INFINITY : Math.min(block, BLOCK_MS_MAX);
 }

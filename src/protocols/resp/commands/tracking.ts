@@ -3,10 +3,10 @@ import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { ClientTracking } from "../client-tracking.ts";
 import type { RespClient, Tracking, TrackingOptions } from "../command.ts";
-import { notAnInteger, ReplyError, syntaxError } from "../reply-error.ts";
+import { notAnIntegerError, ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import type { Subcommands } from "../subcommands.ts";
-import { wordAt } from "./arguments.ts";
+import { keywordAt } from "./arguments.ts";
 
 /** The maximum number of tracked prefixes per client. */
 const PREFIXES_MAX = 1_000;
@@ -14,17 +14,17 @@ const PREFIXES_MAX = 1_000;
 /**
  * REDIRECT cannot work on a follower: connections get new ids when it forwards them to the leader.
  */
-const elsewhere = "ERR REDIRECT needs connections to the leader: see CLUSTER NODES";
+const redirectOnFollowerError = "ERR REDIRECT needs connections to the leader: see CLUSTER NODES";
 
 /**
  * Returns the error for tracking with READONLY. A follower's reads may be stale, and replicated
  * changes cause no invalidations.
  */
-export function oldReads(): ReplyError {
+export function staleReadTrackingError(): ReplyError {
   return new ReplyError("ERR CLIENT TRACKING is not possible with READONLY: reads may be stale");
 }
 
-export const trackingWords: Subcommands = {
+export const trackingSubcommands: Subcommands = {
   tracking: {
     arity: -3,
     summary: "Notifies the client when keys that it caches change",
@@ -48,17 +48,17 @@ export const trackingWords: Subcommands = {
 };
 
 function tracking(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const mode = wordAt(args, 0);
-  const words = parsed(client, args.slice(1));
+  const mode = keywordAt(args, 0);
+  const words = parseOptions(client, args.slice(1));
   if (mode !== "ON" && mode !== "OFF") throw syntaxError();
   if (mode === "OFF") {
     client.tracking?.end();
     client.tracking = undefined;
   } else {
-    const options = checked(words, client.tracking?.options);
+    const options = validateOptions(words, client.tracking?.options);
     if (client.server.leader !== undefined) {
-      if (client.readsOld) throw oldReads();
-      if (options.redirect !== 0) throw new ReplyError(elsewhere);
+      if (client.readsOld) throw staleReadTrackingError();
+      if (options.redirect !== 0) throw new ReplyError(redirectOnFollowerError);
     }
     if (client.tracking === undefined) client.tracking = new ClientTracking(client, options);
     else client.tracking.options = options;
@@ -66,7 +66,7 @@ function tracking(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
   reply.ok();
 }
 
-interface Words {
+interface ParsedOptions {
   redirect: number;
   isBroadcast: boolean;
   skipsOwn: boolean;
@@ -74,11 +74,17 @@ interface Words {
   readonly prefixes: Key[];
 }
 
-function parsed({ server }: RespClient, args: readonly Buffer[]): Words {
+function parseOptions({ server }: RespClient, args: readonly Buffer[]): ParsedOptions {
   const choices = new Set<"optin" | "optout">();
-  const words: Words = { redirect: 0, isBroadcast: false, skipsOwn: false, choices, prefixes: [] };
+  const words: ParsedOptions = {
+    redirect: 0,
+    isBroadcast: false,
+    skipsOwn: false,
+    choices,
+    prefixes: [],
+  };
   for (let at = 0; at < args.length; at++) {
-    const word = wordAt(args, at);
+    const word = keywordAt(args, at);
     const value = args[at + 1];
     if (word === "BCAST") words.isBroadcast = true;
     else if (word === "NOLOOP") words.skipsOwn = true;
@@ -106,11 +112,14 @@ function parsed({ server }: RespClient, args: readonly Buffer[]): Words {
 
 function clientId(text: string): number {
   if (/^-?\d{1,15}$/.test(text)) return Number(text);
-  throw notAnInteger();
+  throw notAnIntegerError();
 }
 
 /** Validates the options against each other and against the options that are already active. */
-function checked(words: Words, before: TrackingOptions | undefined): TrackingOptions {
+function validateOptions(
+  words: ParsedOptions,
+  before: TrackingOptions | undefined,
+): TrackingOptions {
   const { redirect, isBroadcast, skipsOwn, choices, prefixes } = words;
   const [choice] = choices;
   const off =
@@ -162,7 +171,7 @@ function caching(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
         "OPTOUT mode enabled",
     );
   }
-  const word = wordAt(args, 0);
+  const word = keywordAt(args, 0);
   if (word !== "YES" && word !== "NO") throw syntaxError();
   const needed = word === "YES" ? "optin" : "optout";
   if (now.options.choice !== needed) {

@@ -18,13 +18,13 @@ import type { RespClient } from "../command.ts";
 import { MultiQueue } from "../multi-queue.ts";
 import { errorText, ReplyError, syntaxError, TransactionError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { family } from "./arguments.ts";
+import { defineCommands } from "./arguments.ts";
 
-const none = "TRANSACTION there is no transaction in progress.";
+const noTransactionError = "TRANSACTION there is no transaction in progress.";
 const notDone = "NOT_COMMITTED Transaction with this token was not applied, and never will be";
 const flags = ["noscript", "loading", "stale", "fast"] as const;
 
-export const transactionCommands = family(
+export const transactionCommands = defineCommands(
   { group: "transactions", flags },
   {
     BEGIN: {
@@ -62,7 +62,7 @@ export const transactionCommands = family(
       since: "0.1.0",
       summary: "Bytes of the transaction's writes and read set",
       run: ({ session }, _args, reply) => {
-        if (session.transaction === undefined) throw new ReplyError(none);
+        if (session.transaction === undefined) throw new ReplyError(noTransactionError);
         reply.integer(session.transaction.approximateSize);
       },
     },
@@ -152,8 +152,8 @@ function commit(
   const { token, returning } = commitOptions(args);
   const { transaction } = session;
   if (session.isAtomic) {
-    const stamp = nameQueue(session, token);
-    replyPlace(reply, returning, stamp);
+    const stamp = storeExecToken(session, token);
+    writeCommitReply(reply, returning, stamp);
     return undefined;
   }
   client.hasFailedBegin = false;
@@ -161,24 +161,24 @@ function commit(
     return transactionsOf(client)
       .commit(transaction, token)
       .then(
-        (place) => replyPlace(reply, returning, place?.stamp),
+        (place) => writeCommitReply(reply, returning, place?.stamp),
         (error: unknown) => {
           if (!isCronosError(error, "CONFLICT")) throw error;
           throw new ReplyError(`NOT_COMMITTED ${notCommitted(error)}`);
         },
       );
   }
-  if (token === undefined) throw new ReplyError(none);
+  if (token === undefined) throw new ReplyError(noTransactionError);
   return transactionsOf(client)
     .outcomeOf(token)
     .then(({ stamp }) => {
       if (stamp === undefined) throw new ReplyError(notDone);
-      replyPlace(reply, returning, stamp);
+      writeCommitReply(reply, returning, stamp);
     });
 }
 
 /** Stores the commit token of the running EXEC. A failure aborts the whole transaction. */
-function nameQueue(session: Session, token: Key | undefined): Uint8Array {
+function storeExecToken(session: Session, token: Key | undefined): Uint8Array {
   try {
     if (token === undefined) throw syntaxError();
     if (session.transaction !== undefined) {
@@ -191,7 +191,7 @@ function nameQueue(session: Session, token: Key | undefined): Uint8Array {
 }
 
 /** Writes the reply to a successful COMMIT. `stamp` is undefined if nothing was written. */
-function replyPlace(
+function writeCommitReply(
   reply: ReplyWriter,
   returning: Returning | undefined,
   stamp: Uint8Array | undefined,
@@ -206,7 +206,7 @@ function replyPlace(
 function rollback(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
   const { session } = client;
   if (session.transaction !== undefined) transactionsOf(client).rollback(session.transaction);
-  else if (client.hasFailedBegin !== true) throw new ReplyError(none);
+  else if (client.hasFailedBegin !== true) throw new ReplyError(noTransactionError);
   client.hasFailedBegin = false;
   reply.ok();
 }

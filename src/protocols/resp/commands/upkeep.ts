@@ -10,14 +10,14 @@ import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { tooManyArguments, withSubcommands } from "../subcommands.ts";
 import type { Subcommands } from "../subcommands.ts";
-import { family, integerAt, isWord, keyAt } from "./arguments.ts";
-import { writtenBy } from "./info.ts";
+import { defineCommands, integerAt, isKeyword, keyAt } from "./arguments.ts";
+import { writeOperationCount } from "./info.ts";
 
 /** The number of elements that MEMORY USAGE samples by default. */
 const USAGE_SAMPLES = 5;
 const usageKeys: KeyPositions = { first: 2, last: 2, step: 1 };
 
-const memoryWords: Subcommands = {
+const memorySubcommands: Subcommands = {
   usage: {
     arity: -3,
     summary: "Returns the size of a key's rows, in bytes",
@@ -34,7 +34,7 @@ const memoryWords: Subcommands = {
   purge: { arity: 2, summary: "A no-op", run: replyOk },
 };
 
-const slowlogWords: Subcommands = {
+const slowlogSubcommands: Subcommands = {
   get: { arity: -2, summary: "Returns the slowest commands", run: slowlogGet },
   len: {
     arity: 2,
@@ -53,20 +53,20 @@ const slowlogWords: Subcommands = {
 
 const adminFlags = ["admin", "loading", "stale"] as const;
 
-export const upkeepCommands = family(
+export const maintenanceCommands = defineCommands(
   { group: "server" },
   {
     memory: {
       flags: ["readonly"],
       since: "4.0.0",
       summary: "Returns the size of a key, and reports on memory",
-      ...withSubcommands("memory", memoryWords),
+      ...withSubcommands("memory", memorySubcommands),
     },
     slowlog: {
       flags: adminFlags,
       since: "2.2.12",
       summary: "Returns and resets the log of slow commands",
-      ...withSubcommands("slowlog", slowlogWords),
+      ...withSubcommands("slowlog", slowlogSubcommands),
     },
     lastsave: {
       arity: 1,
@@ -91,7 +91,7 @@ export const upkeepCommands = family(
       since: "1.0.0",
       summary: "A no-op: every acknowledged write is already on disk",
       run: (client, args, reply) => {
-        if (args.length > 1 || (args.length === 1 && !isWord(args[0], "SCHEDULE"))) {
+        if (args.length > 1 || (args.length === 1 && !isKeyword(args[0], "SCHEDULE"))) {
           throw syntaxError();
         }
         noteSave(client);
@@ -103,13 +103,13 @@ export const upkeepCommands = family(
 
 /** Resets rdb_changes_since_last_save of INFO. */
 function noteSave({ server }: RespClient): void {
-  server.clients.writtenAtSave = writtenBy(server.engine);
+  server.clients.writtenAtSave = writeOperationCount(server.engine);
 }
 
 function usage({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   let samples = USAGE_SAMPLES;
   for (let at = 1; at < args.length; at += 2) {
-    if (!isWord(args[at], "SAMPLES") || at + 1 >= args.length) throw syntaxError();
+    if (!isKeyword(args[at], "SAMPLES") || at + 1 >= args.length) throw syntaxError();
     samples = integerAt(args, at + 1);
     if (samples < 0) throw syntaxError();
   }

@@ -21,7 +21,14 @@ import type { Increment } from "../../../models/zmap/numbers.ts";
 import { zchange, zget, zset, zupdate } from "../../../models/zmap/zmap.ts";
 import type { CommandHandler } from "../command.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { argumentAt, family, firstKey, keyAt, readFast, writeFast } from "./arguments.ts";
+import {
+  argumentAt,
+  defineCommands,
+  firstKey,
+  keyAt,
+  fastReadFlags,
+  fastWriteFlags,
+} from "./arguments.ts";
 import type { CommandRow } from "./arguments.ts";
 
 const since = "0.2.0";
@@ -62,20 +69,20 @@ const types: readonly NumberType[] = [
   },
 ];
 
-export const zmapNumberCommands = family(
+export const zmapNumberCommands = defineCommands(
   { group: "zmap", since, keys: firstKey },
   Object.fromEntries(types.flatMap(commandsOf)),
 );
 
 function commandsOf(type: NumberType): [string, CommandRow<"group" | "since">][] {
   const { name, what } = type;
-  const write = { arity: 3, flags: writeFast };
+  const write = { arity: 3, flags: fastWriteFlags };
   return [
     [`ZSET.${name}`, { ...write, summary: `Stores a ${what}`, run: setter(type) }],
     [`ZINC.${name}`, { ...write, summary: `Adds to a ${what}`, run: incrementer(type) }],
     [
       `ZGET.${name}`,
-      { arity: 2, flags: readFast, summary: `Returns a ${what}`, run: getter(type) },
+      { arity: 2, flags: fastReadFlags, summary: `Returns a ${what}`, run: getter(type) },
     ],
   ];
 }

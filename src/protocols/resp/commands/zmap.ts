@@ -10,19 +10,19 @@ import type { KeySelector } from "../../../models/zmap/scan.ts";
 import { zchange, zdel, zdelRange, zget, zgetRange, zset } from "../../../models/zmap/zmap.ts";
 import type { Key } from "../../../base/key.ts";
 import type { RespClient } from "../command.ts";
-import { arityError, notAnInteger, ReplyError } from "../reply-error.ts";
+import { arityError, notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import {
   argumentAt,
-  family,
+  defineCommands,
   firstKey,
   keyAt,
-  readFast,
-  readSlow,
-  removeFast,
-  removeSlow,
-  wordAt,
-  writeFast,
+  fastReadFlags,
+  slowReadFlags,
+  fastRemoveFlags,
+  slowRemoveFlags,
+  keywordAt,
+  fastWriteFlags,
 } from "./arguments.ts";
 
 const since = "0.2.0";
@@ -34,12 +34,12 @@ const rangeCommand = { command: "zgetrange", categories: ["read", "zmap", "slow"
  */
 const RANGE_ARGUMENTS_MAX = 9;
 
-export const zmapCommands = family(
+export const zmapCommands = defineCommands(
   { group: "zmap", since, keys: firstKey },
   {
     ZSET: {
       arity: 3,
-      flags: writeFast,
+      flags: fastWriteFlags,
       summary: "Stores a value under a key",
       run: ({ session }, args, reply) => {
         const entry = { key: keyAt(args, 0), value: argumentAt(args, 1) };
@@ -50,7 +50,7 @@ export const zmapCommands = family(
     },
     ZGET: {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       summary: "Returns the value under a key",
       run: ({ session }, args, reply) => {
         const space = session.zmap;
@@ -59,7 +59,7 @@ export const zmapCommands = family(
     },
     ZDEL: {
       arity: 2,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       summary: "Deletes a key, if it exists",
       run: ({ session }, args, reply) => {
         const space = session.zmap;
@@ -69,7 +69,7 @@ export const zmapCommands = family(
     },
     ZDELRANGE: {
       arity: 3,
-      flags: removeSlow,
+      flags: slowRemoveFlags,
       summary: "Deletes a range of keys; the end is exclusive",
       keys: "none",
       findRange: halfOpenRange,
@@ -81,7 +81,7 @@ export const zmapCommands = family(
     },
     ZGETRANGE: {
       arity: -3,
-      flags: readSlow,
+      flags: slowReadFlags,
       summary: "Returns the keys and values of a range, in order",
       keys: "none",
       findRange: selectedRange,
@@ -89,13 +89,13 @@ export const zmapCommands = family(
     },
     ZGETKEY: {
       arity: -2,
-      flags: readFast,
+      flags: fastReadFlags,
       summary: "Returns the key that a key selector selects",
       run: getKey,
     },
     ZGETRANGESIZE: {
       arity: 3,
-      flags: readSlow,
+      flags: slowReadFlags,
       summary: "Estimates the size of a range, in bytes",
       keys: "none",
       findRange: halfOpenRange,
@@ -107,7 +107,7 @@ export const zmapCommands = family(
     },
     ZMUTATE: {
       arity: 4,
-      flags: writeFast,
+      flags: fastWriteFlags,
       summary: "Applies an atomic operation to a value, without conflicts",
       run: mutate,
     },
@@ -215,7 +215,7 @@ function getKey(
 }
 
 function mutate({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const word = wordAt(args, 2);
+  const word = keywordAt(args, 2);
   const kind = mutationKinds.find((known) => known === word);
   if (kind === undefined) {
     throw new ReplyError(`ERR Unknown mutation type: '${argumentAt(args, 2).toString("latin1")}'`);
@@ -230,7 +230,7 @@ function mutate({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 
 /** Returns an option name in upper case, treating "-" and "_" as equivalent. */
 function optionAt(args: readonly Buffer[], at: number): string {
-  return wordAt(args, at).replaceAll("-", "_");
+  return keywordAt(args, at).replaceAll("-", "_");
 }
 
 function refuseTwice(word: string, before: unknown): void {
@@ -243,7 +243,7 @@ function unknownArgument(args: readonly Buffer[], at: number): ReplyError {
 
 function limitAt(args: readonly Buffer[], at: number): number {
   const text = args[at]?.toString("latin1");
-  if (text !== undefined && !/^[+-]?\d{1,10}$/.test(text)) throw notAnInteger();
+  if (text !== undefined && !/^[+-]?\d{1,10}$/.test(text)) throw notAnIntegerError();
   const limit = Number(text);
   if (limit > 0) return limit;
   throw new ReplyError("ERR LIMIT argument must be followed by a positive integer");
@@ -254,7 +254,7 @@ function selectorAt(args: readonly Buffer[], at: number): KeySelector {
     const option = argumentAt(args, at - 1).toString("latin1");
     throw new ReplyError(`ERR ${option} argument must be followed by a valid key selector`);
   }
-  const word = wordAt(args, at).toLowerCase();
+  const word = keywordAt(args, at).toLowerCase();
   const selector = keySelectors.find((known) => known === word);
   if (selector !== undefined) return selector;
   throw new ReplyError(`ERR Unknown key selector: '${argumentAt(args, at).toString("latin1")}'`);

@@ -1,16 +1,16 @@
 /** Implements ZWATCH, which blocks until another connection changes a key of the ordered map. */
 import type { Timer } from "../../../ports/clock.ts";
-import type { WaitEnd } from "../../clients.ts";
+import type { UnblockReason } from "../../clients.ts";
 import { checkAccess } from "../access.ts";
 import type { RespClient } from "../command.ts";
-import { notAnInteger, syntaxError, unblockedError } from "../reply-error.ts";
+import { notAnIntegerError, syntaxError, unblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { family, firstKey, isWord, keyAt } from "./arguments.ts";
+import { defineCommands, firstKey, isKeyword, keyAt } from "./arguments.ts";
 
 /** The maximum timeout, which is the longest delay that a timer supports. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
-export const zwatchCommands = family(
+export const zwatchCommands = defineCommands(
   { group: "zmap", keys: firstKey },
   {
     ZWATCH: {
@@ -35,7 +35,7 @@ async function watch(
   await session.settled();
   const { changed, cancel } = session.watchZMap(key);
   let timer: Timer | undefined;
-  const ended = new Promise<WaitEnd>((resolve) => {
+  const ended = new Promise<UnblockReason>((resolve) => {
     client.cancelWait = resolve;
     if (timeoutMs > 0) timer = server.clock.after(timeoutMs, () => resolve("timeout"));
   });
@@ -56,9 +56,9 @@ async function watch(
 /** Parses the TIMEOUT option. Returns 0 if there is no timeout. */
 function timeoutOf(args: readonly Buffer[]): number {
   if (args.length === 1) return 0;
-  if (args.length !== 3 || !isWord(args[1], "TIMEOUT")) throw syntaxError();
+  if (args.length !== 3 || !isKeyword(args[1], "TIMEOUT")) throw syntaxError();
   const text = String(args[2]);
   const timeoutMs = /^\d{1,10}$/.test(text) ? Number(text) : Number.NaN;
-  if (!(timeoutMs <= TIMEOUT_MS_MAX)) throw notAnInteger();
+  if (!(timeoutMs <= TIMEOUT_MS_MAX)) throw notAnIntegerError();
   return timeoutMs;
 }

@@ -8,7 +8,7 @@ import { andThen } from "../../../engine/documents/soon.ts";
 /** The maximum size of a batch. Only a batch with a single document may be larger. */
 const BATCH_BYTES_MAX = 16 * 1024 * 1024;
 
-export class AheadCursor {
+export class LookaheadCursor {
   readonly #found: DocumentCursor;
   /** The next document, if there is one. */
   #held: readonly Buffer[] = [];

@@ -29,7 +29,7 @@ export const cursorKinds = ["QUERY", "UPDATE", "DELETE"] as const;
 export type CursorKind = (typeof cursorKinds)[number];
 
 /** One batch of results, returned by a cursor's first command or by BUCKET.ADVANCE. */
-export interface Batch {
+export interface CursorBatch {
   /** Whether the cursor is known to have no more results. */
   readonly isExhausted: boolean;
   /**
@@ -45,17 +45,25 @@ export interface BucketCursor {
   readonly bucket: string;
   /** The cursor's filter as JSON, which is formatted lazily. */
   readonly query: { readonly text: string };
-  next(): MaybePromise<Batch>;
+  next(): MaybePromise<CursorBatch>;
   close(): void;
 }
 
 /** Returns a small replacement for an exhausted cursor, since connections keep many of them. */
-export function endedCursor({ bucket, query }: BucketCursor, { name }: Batch): BucketCursor {
-  const batch: Batch = { isExhausted: true, isOver: false, name, write: (reply) => reply.array(0) };
+export function exhaustedCursor(
+  { bucket, query }: BucketCursor,
+  { name }: CursorBatch,
+): BucketCursor {
+  const batch: CursorBatch = {
+    isExhausted: true,
+    isOver: false,
+    name,
+    write: (reply) => reply.array(0),
+  };
   return { bucket, query, next: () => batch, close: () => {} };
 }
 
-interface Known {
+interface CursorEntry {
   readonly kind: CursorKind;
   readonly namespace: string;
   /** The transaction in which the cursor was opened, if any. */
@@ -63,11 +71,11 @@ interface Known {
   readonly cursor: BucketCursor;
 }
 
-const known = new WeakMap<RespClient, BucketCursors>();
+const cursorsByClient = new WeakMap<RespClient, BucketCursors>();
 
 export class BucketCursors {
   readonly #client: RespClient;
-  readonly #cursors: CursorRegistry<number, Known>;
+  readonly #cursors: CursorRegistry<number, CursorEntry>;
   #last = 0;
 
   private constructor(client: RespClient) {
@@ -78,19 +86,19 @@ export class BucketCursors {
       close: ({ cursor }) => cursor.close(),
     });
     client.onReset(() => {
-      known.delete(client);
+      cursorsByClient.delete(client);
       this.#cursors.endAll();
     });
   }
 
   static of(client: RespClient): BucketCursors {
-    return getOrCreate(known, client, () => new BucketCursors(client));
+    return getOrCreate(cursorsByClient, client, () => new BucketCursors(client));
   }
 
   /** Registers a cursor and returns its id. */
   add(kind: CursorKind, cursor: BucketCursor): number {
     const id = this.#nextId();
-    if (known.get(this.#client) !== this) {
+    if (cursorsByClient.get(this.#client) !== this) {
       // The client disconnected while the command was waiting.
       cursor.close();
       return id;
@@ -128,7 +136,7 @@ export class BucketCursors {
   /**
    * Throws if the namespace or transaction has changed, or if the user no longer has permission.
    */
-  #check({ kind, namespace, transaction, cursor }: Known): void {
+  #check({ kind, namespace, transaction, cursor }: CursorEntry): void {
     const { server, session } = this.#client;
     if (transaction !== session.transaction) {
       const state = transaction === undefined ? "was opened before the" : "ended with its";
@@ -157,7 +165,7 @@ export class BucketCursors {
 }
 
 /** Writes a batch together with its cursor id. */
-export function writeBatch(reply: ReplyWriter, id: number, batch: Batch): void {
+export function writeBatch(reply: ReplyWriter, id: number, batch: CursorBatch): void {
   if (reply.version === 2) {
     reply.array(2);
     reply.integer(batch.isOver ? -1 : id);

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { Binary, bsonTypes } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { inBucket } from "./bucket-errors.ts";
+import { withBucketErrors } from "./bucket-errors.ts";
 
-test("inBucket() translates engine errors to BUCKET errors", async () => {
+test("withBucketErrors() translates engine errors to BUCKET errors", async () => {
   const duplicate = (index: string, entries: readonly (readonly [string, BsonValue])[]) => {
     return mqlError("DuplicateKey", "", { details: { index, keyValue: new Map(entries) } });
   };
@@ -35,7 +35,9 @@ test("inBucket() translates engine errors to BUCKET errors", async () => {
     [new TypeError("A bug"), "A bug"],
   ];
   for (const [error, message] of cases) {
-    assert.throws(() => inBucket("b", () => assert.fail(error)), { message });
-    await assert.rejects(async () => inBucket("b", () => Promise.reject(error)), { message });
+    assert.throws(() => withBucketErrors("b", () => assert.fail(error)), { message });
+    await assert.rejects(async () => withBucketErrors("b", () => Promise.reject(error)), {
+      message,
+    });
   }
 });

@@ -6,7 +6,7 @@ import { Binary, bsonTypes, isArray, isDocument, ObjectId } from "../../../bson/
 import type { BsonValue } from "../../../bson/types.ts";
 import { mongoCodeOf, mongoCodes } from "../../../mql/mql-error.ts";
 import { ReplyError } from "../reply-error.ts";
-import { shown } from "./document-forms.ts";
+import { formatAsJson } from "./document-forms.ts";
 
 /** The names of the BSON types in index schemas and BUCKET errors. */
 const typeWords: ReadonlyMap<number, string> = new Map([
@@ -33,7 +33,7 @@ const typeWords: ReadonlyMap<number, string> = new Map([
   [bsonTypes.maxKey, "MAX_KEY"],
 ]);
 
-export function typeWord(type: number): string {
+export function bucketTypeName(type: number): string {
   return typeWords.get(type) ?? "UNKNOWN";
 }
 
@@ -41,7 +41,7 @@ export function noSuchBucket(name: string): ReplyError {
   return new ReplyError(`NOSUCHBUCKET No such bucket: '${name}'`);
 }
 
-export function beingRemoved(name: string): ReplyError {
+export function bucketBeingRemovedError(name: string): ReplyError {
   return new ReplyError(`BUCKETBEINGREMOVED Bucket '${name}' is being removed`);
 }
 
@@ -50,7 +50,7 @@ export function noSuchIndex(name: string): ReplyError {
 }
 
 /** Runs an operation on a bucket, and translates its errors to BUCKET errors. */
-export function inBucket<T>(name: string, run: () => MaybePromise<T>): MaybePromise<T> {
+export function withBucketErrors<T>(name: string, run: () => MaybePromise<T>): MaybePromise<T> {
   const fail = (error: unknown): never => {
     throw bucketError(error, name);
   };
@@ -101,15 +101,15 @@ function plain(value: BsonValue): string {
   if (typeof value === "string") return value;
   if (value instanceof ObjectId) return value.hex;
   if (value instanceof Binary) return `0x${value.bytes.toString("hex")}`;
-  return isArray(value) ? `[${value.map(plain).join(", ")}]` : shown(value);
+  return isArray(value) ? `[${value.map(plain).join(", ")}]` : formatAsJson(value);
 }
 
 /** Returns the INDEXTYPE_MISMATCH error, or undefined if the mismatch does not concern an index. */
 function indexMismatch({ details }: CronosError): ReplyError | undefined {
   const { index, path, expected, type } = details;
   if (typeof expected !== "number" || typeof type !== "number") return undefined;
-  const wanted = typeWord(expected);
-  const found = typeWord(type);
+  const wanted = bucketTypeName(expected);
+  const found = bucketTypeName(type);
   return new ReplyError(
     `INDEXTYPE_MISMATCH Index type mismatch: index '${String(index)}' expects '${wanted}', ` +
       `but selector '${String(path)}' matched a value of type '${found}'`,

@@ -3,11 +3,11 @@ import { test } from "node:test";
 import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
-import { filterOf } from "./bucket-filter.ts";
+import { translateBucketFilter } from "./bucket-filter.ts";
 
 /** Returns the numbers of the documents that match a filter. */
 function found(filter: string, documents: readonly string[]): readonly number[] {
-  const query = filterOf(parseExtendedDocument(filter, { isQuery: true }));
+  const query = translateBucketFilter(parseExtendedDocument(filter, { isQuery: true }));
   const compiled = compileFilter(query, { now: 0 });
   return documents.flatMap((each, at) => {
     return compiled.matches(encodeDocument(parseExtendedDocument(each))) ? [at] : [];
@@ -16,7 +16,7 @@ function found(filter: string, documents: readonly string[]): readonly number[] 
 
 const id = "65f0a1b2c3d4e5f601234567";
 
-test("filterOf() translates the operators that differ from MongoDB", () => {
+test("translateBucketFilter() translates the operators that differ from MongoDB", () => {
   const values = ["{}", '{"a": null}', '{"a": true}', '{"a": 5}', '{"a": [5, 7]}', '{"a": {}}'];
   const cases: readonly (readonly [string, readonly number[]])[] = [
     ['{"a": {"$gt": false}}', []],
@@ -37,7 +37,7 @@ test("filterOf() translates the operators that differ from MongoDB", () => {
   }
 });
 
-test("filterOf() treats a hexadecimal string as an ObjectId only in _id", () => {
+test("translateBucketFilter() treats a hexadecimal string as an ObjectId only in _id", () => {
   const documents = [`{"_id": {"$oid": "${id}"}, "a": 1}`, `{"_id": 1, "a": "${id}"}`];
   assert.deepEqual(found(`{"_id": "${id}"}`, documents), [0]);
   assert.deepEqual(found(`{"_id": {"$in": ["${id}"]}}`, documents), [0]);
@@ -48,7 +48,7 @@ test("filterOf() treats a hexadecimal string as an ObjectId only in _id", () => 
   assert.deepEqual(found(`{"_id": {"$in": ["${id}"], "$type": 2}}`, texts), [2]);
 });
 
-test("filterOf() explains why it rejects a filter", () => {
+test("translateBucketFilter() explains why it rejects a filter", () => {
   const cases: readonly (readonly [string, string])[] = [
     ['{"$foo": 1}', "Unknown operator: $foo"],
     ['{"a": {"$foo": 1}}', "Unknown selector operator: $foo"],

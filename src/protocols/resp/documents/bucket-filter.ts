@@ -11,8 +11,8 @@
 import { BsonRegex, bsonTypes, isArray, isDocument, isInt32 } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { ReplyError } from "../reply-error.ts";
-import { objectIdOf } from "./document-forms.ts";
-import { alternatives, isAboutValues } from "./element-filter.ts";
+import { coerceObjectId } from "./document-forms.ts";
+import { expandAlternatives, isScalarElementFilter } from "./element-filter.ts";
 
 /** The top-level operators that need no translation. */
 const plainOperators = new Set(["$expr", "$jsonSchema", "$text", "$comment", "$where"]);
@@ -40,7 +40,7 @@ export function filterError(message: string): ReplyError {
 }
 
 /** Translates a BUCKET filter to the MongoDB filter that the engine expects. */
-export function filterOf(query: BsonDocument): BsonDocument {
+export function translateBucketFilter(query: BsonDocument): BsonDocument {
   return translated(query, true);
 }
 
@@ -79,8 +79,8 @@ function withoutLogic(path: string, condition: BsonValue): BsonDocument | undefi
   const rest = new Map(condition);
   const all: BsonDocument[] = [];
   const inner = condition.get("$elemMatch");
-  if (isDocument(inner) && isAboutValues(inner) && [...inner.keys()].some(isLogical)) {
-    const parts = alternatives(inner);
+  if (isDocument(inner) && isScalarElementFilter(inner) && [...inner.keys()].some(isLogical)) {
+    const parts = expandAlternatives(inner);
     const either = parts.map((part) => new Map([[path, new Map([["$elemMatch", part]])]]));
     all.push(new Map([["$or", either]]));
     rest.delete("$elemMatch");
@@ -112,7 +112,7 @@ function listed(name: string, value: BsonValue): BsonArray {
 /** Translates the condition on a field, which is a literal value or a document of operators. */
 function conditionOf(path: string, value: BsonValue, hasId: boolean): BsonValue {
   const isId = hasId && path === "_id";
-  if (!isDocument(value)) return isId ? objectIdOf(value) : value;
+  if (!isDocument(value)) return isId ? coerceObjectId(value) : value;
   const [first] = value.keys();
   if (first === undefined) {
     throw filterError(`Empty selector operator document for: ${path}`);
@@ -127,7 +127,7 @@ export function isOperator(name: string): boolean {
 
 function operatorsOf(path: string, operators: BsonDocument, isId: boolean): BsonDocument {
   const condition = new Map<string, BsonValue>();
-  const isObjectId = isId && !isOfTexts(operators.get("$type"));
+  const isObjectId = isId && !isStringType(operators.get("$type"));
   let isNever = false;
   for (const [name, value] of operators) {
     isNever ||= isRange(name) && typeof value === "boolean";
@@ -143,7 +143,7 @@ function operatorsOf(path: string, operators: BsonDocument, isId: boolean): Bson
 /**
  * Whether a $type operand selects strings. Other protocols can store a hexadecimal string as _id.
  */
-function isOfTexts(type: BsonValue | undefined): boolean {
+function isStringType(type: BsonValue | undefined): boolean {
   return type === "string" || type === bsonTypes.string;
 }
 
@@ -169,11 +169,11 @@ function operandOf({ path, name, value, isId }: Operation): BsonValue {
       if (value === null && isRange(name)) {
         throw filterError(`${name} operator does not support null values`);
       }
-      return isId ? objectIdOf(value) : value;
+      return isId ? coerceObjectId(value) : value;
     case "$in":
     case "$nin":
     case "$all":
-      return isId ? listed(name, value).map(objectIdOf) : listed(name, value);
+      return isId ? listed(name, value).map(coerceObjectId) : listed(name, value);
     case "$size":
       if (typeof value === "number" && isInt32(value)) return value;
       throw filterError("$size expects an integer");

@@ -1,19 +1,26 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bucketOptions, collationIn } from "./bucket-options.ts";
-import type { OptionWord } from "./bucket-options.ts";
+import { parseBucketOptions, parseCollationOption } from "./bucket-options.ts";
+import type { BucketOptionName } from "./bucket-options.ts";
 
-const words: readonly OptionWord[] = ["SORTBY", "RESULTSORT", "LIMIT", "TOTAL", "HINT", "NEW"];
+const words: readonly BucketOptionName[] = [
+  "SORTBY",
+  "RESULTSORT",
+  "LIMIT",
+  "TOTAL",
+  "HINT",
+  "NEW",
+];
 
 function read(...args: readonly string[]): object {
-  return bucketOptions(
+  return parseBucketOptions(
     args.map((each) => Buffer.from(each)),
     0,
     words,
   );
 }
 
-test("bucketOptions() reads options in any order and any case", () => {
+test("parseBucketOptions() reads options in any order and any case", () => {
   assert.deepEqual(read("limit", "20000", "NEW", "sortby", "a.b", "desc", "TOTAL", "0"), {
     limit: 10_000,
     returnsNew: true,
@@ -24,7 +31,7 @@ test("bucketOptions() reads options in any order and any case", () => {
   assert.deepEqual(read("HINT", "$natural"), { hint: new Map([["$natural", 1]]) });
 });
 
-test("bucketOptions() names what is wrong", () => {
+test("parseBucketOptions() names what is wrong", () => {
   const cases: readonly (readonly [args: string, message: string])[] = [
     ["FOO", "Unknown 'FOO' argument"],
     ["SKIP 1", "'SKIP' is an unsupported argument"],
@@ -40,9 +47,12 @@ test("bucketOptions() names what is wrong", () => {
   }
 });
 
-test("collationIn() takes the names of BUCKET and of MongoDB", () => {
-  const collation = collationIn(Buffer.from('{"locale": "en", "numeric_ordering": true}'));
+test("parseCollationOption() takes the names of BUCKET and of MongoDB", () => {
+  const collation = parseCollationOption(Buffer.from('{"locale": "en", "numeric_ordering": true}'));
   assert.equal(collation.get("numericOrdering"), true);
-  assert.throws(() => collationIn(Buffer.from('{"locale": "en", "size": 1}')));
-  assert.throws(() => collationIn(undefined), /must be followed by a collation specification/);
+  assert.throws(() => parseCollationOption(Buffer.from('{"locale": "en", "size": 1}')));
+  assert.throws(
+    () => parseCollationOption(undefined),
+    /must be followed by a collation specification/,
+  );
 });

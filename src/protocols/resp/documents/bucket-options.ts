@@ -13,13 +13,13 @@
  */
 import type { BsonDocument } from "../../../bson/types.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
-import { wordAt } from "../commands/arguments.ts";
+import { keywordAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
-import { documentIn } from "./document-forms.ts";
-import { engineName } from "./index-names.ts";
+import { parseDocumentArgument } from "./document-forms.ts";
+import { toEngineIndexName } from "./index-names.ts";
 
 /** The maximum number of documents in a batch. */
-export const BATCH_MAX = 10_000;
+export const BATCH_DOCUMENTS_MAX = 10_000;
 
 export interface SortBy {
   readonly field: string;
@@ -33,7 +33,7 @@ export interface BucketOptions {
   readonly projection?: BsonDocument;
   readonly collation?: BsonDocument;
   readonly hint?: string | BsonDocument;
-  /** The batch size, capped at BATCH_MAX. */
+  /** The batch size, capped at BATCH_DOCUMENTS_MAX. */
   readonly limit?: number;
   readonly skip?: number;
   /** The maximum number of documents over all batches. 0 means no limit. */
@@ -53,11 +53,14 @@ const parsers = {
   RESULTSORT: [2, (values) => ({ resultSort: sortIn("RESULTSORT", values) })],
   SORT: [1, ([value]) => ({ sort: specIn("SORT", value) })],
   PROJECTION: [1, ([value]) => ({ projection: specIn("PROJECTION", value) })],
-  COLLATION: [1, ([value]) => ({ collation: collationIn(value) })],
+  COLLATION: [1, ([value]) => ({ collation: parseCollationOption(value) })],
   HINT: [1, ([value]) => ({ hint: hintIn(value) })],
-  LIMIT: [1, ([value]) => ({ limit: Math.min(countIn("LIMIT", value), BATCH_MAX) })],
-  SKIP: [1, ([value]) => ({ skip: countIn("SKIP", value) })],
-  TOTAL: [1, ([value]) => ({ total: countIn("TOTAL", value) })],
+  LIMIT: [
+    1,
+    ([value]) => ({ limit: Math.min(parseCountOption("LIMIT", value), BATCH_DOCUMENTS_MAX) }),
+  ],
+  SKIP: [1, ([value]) => ({ skip: parseCountOption("SKIP", value) })],
+  TOTAL: [1, ([value]) => ({ total: parseCountOption("TOTAL", value) })],
   UPSERT: [0, () => ({ isUpsert: true })],
   NEW: [0, () => ({ returnsNew: true })],
   ANALYZE: [0, () => ({ isAnalyzed: true })],
@@ -65,19 +68,19 @@ const parsers = {
   ALL: [0, () => ({ isAll: true })],
 } satisfies Record<string, Parser>;
 
-export type OptionWord = keyof typeof parsers;
+export type BucketOptionName = keyof typeof parsers;
 
 /** Parses the options starting at `args[from]`. Throws for an option that is not in `words`. */
-export function bucketOptions(
+export function parseBucketOptions(
   args: readonly Buffer[],
   from: number,
-  words: readonly OptionWord[],
+  words: readonly BucketOptionName[],
 ): BucketOptions {
   const seen = new Set<string>();
   const options: BucketOptions = {};
   let at = from;
   while (at < args.length) {
-    const word = wordAt(args, at) as OptionWord;
+    const word = keywordAt(args, at) as BucketOptionName;
     if (!Object.hasOwn(parsers, word)) throw unknownArgument(word);
     if (!words.includes(word)) throw new ReplyError(`ERR '${word}' is an unsupported argument`);
     if (seen.has(word)) throw duplicateArgument(word);
@@ -105,13 +108,13 @@ export function duplicateArgument(word: string): ReplyError {
 }
 
 /** Returns the error for an option whose value is missing or invalid. */
-export function expected(word: string, what: string): ReplyError {
+export function optionValueError(word: string, what: string): ReplyError {
   return new ReplyError(`ERR ${word} argument must be followed by ${what}`);
 }
 
 function sortIn(word: string, [field, way]: readonly Buffer[]): SortBy {
   if (field === undefined || way === undefined) {
-    throw expected(word, "a field name and direction (ASC or DESC)");
+    throw optionValueError(word, "a field name and direction (ASC or DESC)");
   }
   const direction = String(way).toUpperCase();
   if (direction !== "ASC" && direction !== "DESC") {
@@ -121,22 +124,23 @@ function sortIn(word: string, [field, way]: readonly Buffer[]): SortBy {
 }
 
 function specIn(word: string, value: Buffer | undefined): BsonDocument {
-  if (value === undefined) throw expected(word, `a ${word.toLowerCase()} specification`);
-  return documentIn(value, word);
+  if (value === undefined) throw optionValueError(word, `a ${word.toLowerCase()} specification`);
+  return parseDocumentArgument(value, word);
 }
 
-export function countIn(word: string, value: Buffer | undefined): number {
+export function parseCountOption(word: string, value: Buffer | undefined): number {
   const text = value?.toString("latin1") ?? "";
   const count = /^\+?\d{1,15}$/.test(text) ? Number(text) : Number.NaN;
-  if (!Number.isSafeInteger(count)) throw expected(word, "a non-negative integer");
+  if (!Number.isSafeInteger(count)) throw optionValueError(word, "a non-negative integer");
   return count;
 }
 
 /** Parses a HINT, which is an index name, or "$natural" to use no index. */
 function hintIn(value: Buffer | undefined): string | BsonDocument {
-  if (value === undefined || value.length === 0) throw expected("HINT", "the name of an index");
+  if (value === undefined || value.length === 0)
+    throw optionValueError("HINT", "the name of an index");
   const name = value.toString("utf8");
-  return name === "$natural" ? new Map([[name, 1]]) : engineName(name);
+  return name === "$natural" ? new Map([[name, 1]]) : toEngineIndexName(name);
 }
 
 /** Maps BUCKET's collation field names to MongoDB's. */
@@ -147,12 +151,12 @@ const collationFields: ReadonlyMap<string, string> = new Map([
   ["max_variable", "maxVariable"],
 ]);
 
-export function collationIn(value: Buffer | undefined): BsonDocument {
-  return collationOf(specIn("COLLATION", value));
+export function parseCollationOption(value: Buffer | undefined): BsonDocument {
+  return translateCollation(specIn("COLLATION", value));
 }
 
 /** Translates a collation to MongoDB's format. Throws if it is invalid. */
-export function collationOf(spec: BsonDocument): BsonDocument {
+export function translateCollation(spec: BsonDocument): BsonDocument {
   const collation = new Map(
     Array.from(spec, ([name, value]) => [collationFields.get(name) ?? name, value]),
   );

@@ -8,8 +8,8 @@
  * $unset also accepts a list of names. Unlike in MongoDB, $set and $unset skip an index past the
  * end of an array, "$[]" on a non-array, and a field name inside an array. $unset also removes the
  * elements selected by "$[]" and "$[name]" instead of setting them to null. The translation
- * therefore depends on the document, and updatesFor() produces one update per group of documents
- * with the same shape.
+ * therefore depends on the document, and translateUpdate() produces one update per group of
+ * documents with the same shape.
  */
 import { pushTo } from "../../../base/maps.ts";
 import { readDocument, readField } from "../../../bson/read.ts";
@@ -20,7 +20,7 @@ import { mqlError } from "../../../mql/mql-error.ts";
 import { isReplacement } from "../../../mql/update/compile-update.ts";
 import { ReplyError } from "../reply-error.ts";
 import { isOperator } from "./bucket-filter.ts";
-import { valueIn } from "./document-forms.ts";
+import { parseDocumentOrArray } from "./document-forms.ts";
 import { elementFinder } from "./matched-element.ts";
 import type { FindElement } from "./matched-element.ts";
 
@@ -40,9 +40,9 @@ export interface UpdateGroup {
 /** The operators that skip paths which do not exist. */
 const lenient: ReadonlySet<string> = new Set(["$set", "$unset"]);
 
-export function bucketUpdateIn(argument: Buffer): BucketUpdate {
+export function parseBucketUpdate(argument: Buffer): BucketUpdate {
   if (argument.length === 0) throw new ReplyError("ERR update parameter cannot be empty");
-  const given = valueIn(argument, "Update");
+  const given = parseDocumentOrArray(argument, "Update");
   if (!isDocument(given)) return { update: given, arrayFilters: [], isUpsert: false };
   const update = new Map(given);
   const filters = update.get("array_filters") ?? [];
@@ -113,7 +113,7 @@ function isPositional(path: string): boolean {
   return path.includes("$");
 }
 
-export interface UpdatedQuery {
+export interface UpdateQuery {
   /** The query's filter, in MongoDB's format. */
   readonly filter: BsonDocument;
   readonly collation?: Collation | undefined;
@@ -122,10 +122,10 @@ export interface UpdatedQuery {
 /**
  * Translates an update for the matched documents, grouping those that need the same translation.
  */
-export function updatesFor(
+export function translateUpdate(
   documents: readonly Buffer[],
   { update, arrayFilters }: BucketUpdate,
-  query: UpdatedQuery,
+  query: UpdateQuery,
 ): readonly UpdateGroup[] {
   const ids = documents.map((document) => readField(document, "_id") ?? null);
   const hasPaths = isDocument(update) && pathsOf(update).some((path) => path.includes("."));
@@ -141,35 +141,35 @@ export function updatesFor(
     pushTo(groups, key, ids[at] as BsonValue);
   });
   return Array.from(groups, ([key, own]) => {
-    return { ...translator.updateWith(JSON.parse(key) as readonly Place[]), ids: own };
+    return { ...translator.updateWith(JSON.parse(key) as readonly ResolvedPath[]), ids: own };
   }).filter((group) => group.update.size > 0);
 }
 
 /** An update path resolved for one document, or null if the path must be skipped. */
-type Place = string | null;
+type ResolvedPath = string | null;
 
 class PathTranslator {
   readonly #update: BsonDocument;
   readonly #arrayFilters: BsonArray;
-  readonly #query: UpdatedQuery;
+  readonly #query: UpdateQuery;
   readonly #finders = new Map<string, FindElement | undefined>();
 
-  constructor(update: BsonDocument, arrayFilters: BsonArray, query: UpdatedQuery) {
+  constructor(update: BsonDocument, arrayFilters: BsonArray, query: UpdateQuery) {
     this.#update = update;
     this.#arrayFilters = arrayFilters;
     this.#query = query;
   }
 
   /** Resolves each path of the update for a document, in the order of #fields(). */
-  placesIn(document: BsonDocument): readonly Place[] {
+  placesIn(document: BsonDocument): readonly ResolvedPath[] {
     return this.#fields().map(({ operator, path }) => {
-      const place = this.#placeOf(path, document);
+      const place = this.#resolvePath(path, document);
       if (place === undefined || !lenient.has(operator)) return place ?? null;
-      return isThere(place.split("."), document, operator === "$set") ? place : null;
+      return isUpdatablePath(place.split("."), document, operator === "$set") ? place : null;
     });
   }
 
-  updateWith(places: readonly Place[]): Pick<UpdateGroup, "arrayFilters"> & {
+  updateWith(places: readonly ResolvedPath[]): Pick<UpdateGroup, "arrayFilters"> & {
     readonly update: BsonDocument;
   } {
     const update = new Map<string, Map<string, BsonValue>>();
@@ -206,7 +206,7 @@ class PathTranslator {
   /**
    * Replaces "$" with the index of the matching element. Returns undefined if no element matches.
    */
-  #placeOf(path: string, document: BsonDocument): string | undefined {
+  #resolvePath(path: string, document: BsonDocument): string | undefined {
     const names = path.split(".");
     const at = names.indexOf("$");
     if (at < 0) return path;
@@ -262,7 +262,11 @@ function valueAt(names: readonly string[], document: BsonDocument): BsonValue | 
 }
 
 /** Whether the update applies to a path in this document. `creates` allows missing fields. */
-function isThere(names: readonly string[], document: BsonDocument, creates: boolean): boolean {
+function isUpdatablePath(
+  names: readonly string[],
+  document: BsonDocument,
+  creates: boolean,
+): boolean {
   let value: BsonValue | undefined = document;
   for (const name of names) {
     if (name.startsWith("$[")) return isArray(value);

@@ -4,16 +4,21 @@ import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { hashedKey } from "../../../models/documents/placement.ts";
 import type { RespClient } from "../command.ts";
-import { argumentAt, wordAt } from "../commands/arguments.ts";
+import { argumentAt, keywordAt } from "../commands/arguments.ts";
 import { knownNodes } from "../known-nodes.ts";
-import { notAnInteger, ReplyError } from "../reply-error.ts";
+import { notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { inBucket, noSuchBucket } from "./bucket-errors.ts";
-import { collationIn, duplicateArgument, expected, unknownArgument } from "./bucket-options.ts";
-import { isBson, newDocumentIn, writeIds } from "./document-forms.ts";
-import { indexRequestsIn } from "./index-schema.ts";
+import { withBucketErrors, noSuchBucket } from "./bucket-errors.ts";
+import {
+  parseCollationOption,
+  duplicateArgument,
+  optionValueError,
+  unknownArgument,
+} from "./bucket-options.ts";
+import { isBson, parseNewDocument, writeIds } from "./document-forms.ts";
+import { parseIndexSchema } from "./index-schema.ts";
 import type { RequestedIndex } from "./index-schema.ts";
-import { documentsOf, findBucket, nameIn, openBucket } from "./open-bucket.ts";
+import { documentServiceOf, findBucket, parseBucketName, openBucket } from "./open-bucket.ts";
 import { andThen, expectSync } from "../../../engine/documents/soon.ts";
 
 /** The only shard id that the SHARDS option accepts, because the server places buckets itself. */
@@ -32,25 +37,25 @@ const createWords: ReadonlySet<string> = new Set([
   "IF-NOT-EXISTS",
 ]);
 
-function newBucketIn(args: readonly Buffer[]): NewBucket {
+function parseCreateOptions(args: readonly Buffer[]): NewBucket {
   const seen = new Set<string>();
   let collation: BsonDocument | undefined;
   let schema: Buffer | undefined;
   for (let at = 1; at < args.length; at++) {
-    const word = wordAt(args, at);
+    const word = keywordAt(args, at);
     if (!createWords.has(word)) throw unknownArgument(word);
     if (seen.has(word)) throw duplicateArgument(word);
     seen.add(word);
     if (word === "SHARDS") at = afterShards(args, at + 1) - 1;
-    else if (word === "COLLATION") collation = collationIn(args[++at]);
+    else if (word === "COLLATION") collation = parseCollationOption(args[++at]);
     else if (word === "INDEXES") {
       schema = args[++at];
-      if (schema === undefined) throw expected(word, "an index specification");
+      if (schema === undefined) throw optionValueError(word, "an index specification");
     }
   }
   return {
     collation,
-    indexes: schema === undefined ? [] : indexRequestsIn(schema, collation),
+    indexes: schema === undefined ? [] : parseIndexSchema(schema, collation),
     isOptional: seen.has("IF-NOT-EXISTS"),
   };
 }
@@ -58,21 +63,25 @@ function newBucketIn(args: readonly Buffer[]): NewBucket {
 /** Validates the shard ids starting at `args[from]`, and returns the index after the last id. */
 function afterShards(args: readonly Buffer[], from: number): number {
   let at = from;
-  for (; at < args.length && !createWords.has(wordAt(args, at)); at++) {
+  for (; at < args.length && !createWords.has(keywordAt(args, at)); at++) {
     const text = argumentAt(args, at).toString("latin1");
-    if (!/^-?\d{1,10}$/.test(text)) throw notAnInteger();
+    if (!/^-?\d{1,10}$/.test(text)) throw notAnIntegerError();
     if (Number(text) === SHARD) continue;
     throw new ReplyError(`ERR No route found for Bucket shard: ${Number(text)}`);
   }
-  if (at === from) throw expected("SHARDS", "one or more shard ids");
+  if (at === from) throw optionValueError("SHARDS", "one or more shard ids");
   return at;
 }
 
-export function create(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const { collation, indexes, isOptional } = newBucketIn(args);
-  const name = nameIn(argumentAt(args, 0));
+export function bucketCreate(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void {
+  const { collation, indexes, isOptional } = parseCreateOptions(args);
+  const name = parseBucketName(argumentAt(args, 0));
   const { context } = client.session;
-  const documents = documentsOf(client);
+  const documents = documentServiceOf(client);
   if (findBucket(client, name) !== undefined) {
     if (!isOptional) throw new ReplyError(`BUCKETALREADYEXISTS Bucket already exists: ${name}`);
     reply.ok();
@@ -82,11 +91,11 @@ export function create(client: RespClient, args: readonly Buffer[], reply: Reply
     documents.createBucket(context, name, { collation });
     if (indexes.length > 0) expectSync(documents.beginIndexes(context, name, indexes));
   };
-  inBucket(name, () => documents.creating(context, name, () => context.atomically(define)));
+  withBucketErrors(name, () => documents.creating(context, name, () => context.atomically(define)));
   reply.ok();
 }
 
-export function divide(
+export function bucketDivide(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -96,31 +105,39 @@ export function divide(
   return documents.divide(client.session.context, name, key).then(() => reply.ok());
 }
 
-export function list(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
-  const buckets = documentsOf(client).listBuckets(client.session.context);
+export function bucketList(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter): void {
+  const buckets = documentServiceOf(client).listBuckets(client.session.context);
   reply.value(buckets.filter(({ isRemoved }) => !isRemoved).map(({ name }) => name));
 }
 
 /** Replies with the number of each shard of the bucket, and the nodes that accept its commands. */
-export function locate(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+export function bucketLocate(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void {
   const { layout } = must(findBucket(client, openBucket(client, argumentAt(args, 0)).name));
   const [leader, ...others] = knownNodes(client).map(({ host, port }) => `${host}:${port}`);
   reply.value(layout.shards.flatMap((shard) => [shard, leader ?? "", others]));
 }
 
-export function remove(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+export function bucketRemove(
+  client: RespClient,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): void {
   const { name, documents } = openBucket(client, argumentAt(args, 0));
-  inBucket(name, () => documents.removeBucket(client.session.context, name));
+  withBucketErrors(name, () => documents.removeBucket(client.session.context, name));
   reply.ok();
 }
 
-export function purge(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const name = nameIn(argumentAt(args, 0));
-  const documents = documentsOf(client);
+export function bucketPurge(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+  const name = parseBucketName(argumentAt(args, 0));
+  const documents = documentServiceOf(client);
   const found = documents.findBucket(client.session.context, name);
   if (found === undefined) throw noSuchBucket(name);
   if (!found.isRemoved) throw new ReplyError(`ERR Bucket '${name}' is not removed`);
-  inBucket(name, () => documents.purgeBucket(client.session.context, name));
+  withBucketErrors(name, () => documents.purgeBucket(client.session.context, name));
   reply.ok();
 }
 
@@ -131,20 +148,20 @@ function withoutDocs(argument: Buffer): ReplyError | undefined {
 }
 
 /** Inserts documents, and creates the bucket if it does not exist. */
-export function insert(
+export function bucketInsert(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const word = args.length > 1 ? wordAt(args, 1) : "DOCS";
+  const word = args.length > 1 ? keywordAt(args, 1) : "DOCS";
   if (word !== "DOCS") throw withoutDocs(argumentAt(args, 1)) ?? unknownArgument(word);
   if (args.length < 3) throw new ReplyError("ERR No documents provided");
-  const name = nameIn(argumentAt(args, 0));
+  const name = parseBucketName(argumentAt(args, 0));
   findBucket(client, name);
-  const documents = args.slice(2).map(newDocumentIn);
+  const documents = args.slice(2).map(parseNewDocument);
   const request = { bucket: name, documents, isAtomic: true };
   return andThen(
-    inBucket(name, () => documentsOf(client).insert(client.session.context, request)),
+    withBucketErrors(name, () => documentServiceOf(client).insert(client.session.context, request)),
     ({ ids }) => writeIds(reply, client.attributes, ids),
   );
 }

@@ -11,14 +11,14 @@ import {
 import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
-import { AheadCursor } from "./ahead-cursor.ts";
-import type { Batch, BucketCursor } from "./bucket-cursors.ts";
-import { inBucket } from "./bucket-errors.ts";
+import { LookaheadCursor } from "./ahead-cursor.ts";
+import type { CursorBatch, BucketCursor } from "./bucket-cursors.ts";
+import { withBucketErrors } from "./bucket-errors.ts";
 import { writeIds } from "./document-forms.ts";
-import { writeAdmission } from "../command-writes.ts";
+import { waitForWriteAdmission } from "../command-writes.ts";
 import { andThen, expectSync } from "../../../engine/documents/soon.ts";
 import type { DocumentsCursorOptions } from "./find.ts";
-import { isReply, ReplyError } from "../reply-error.ts";
+import { isReplyError, ReplyError } from "../reply-error.ts";
 import { portableError } from "../transaction-failure.ts";
 
 /**
@@ -41,12 +41,12 @@ export interface ChangeCursorOptions extends Omit<DocumentsCursorOptions, "shape
 
 export class ChangeCursor implements BucketCursor {
   readonly #options: ChangeCursorOptions;
-  readonly #found: AheadCursor;
+  readonly #found: LookaheadCursor;
   #isFirst = true;
 
   constructor(options: ChangeCursorOptions) {
     this.#options = options;
-    this.#found = new AheadCursor(options.found);
+    this.#found = new LookaheadCursor(options.found);
   }
 
   get bucket(): string {
@@ -57,7 +57,7 @@ export class ChangeCursor implements BucketCursor {
     return this.#options.query;
   }
 
-  next(): MaybePromise<Batch> {
+  next(): MaybePromise<CursorBatch> {
     const { context, isAll } = this.#options;
     if (!isAll) return andThen(this.#change(), (ids) => this.#batch(ids));
     const ids: BsonValue[] = [];
@@ -72,21 +72,21 @@ export class ChangeCursor implements BucketCursor {
   }
 
   /** Runs all batches, and yields to other clients between them. */
-  async #changeAll(ids: BsonValue[]): Promise<Batch> {
+  async #changeAll(ids: BsonValue[]): Promise<CursorBatch> {
     const { client, context } = this.#options;
     try {
       for (;;) {
         for (const id of await this.#change()) ids.push(id);
         if (this.#found.isExhausted) return this.#batch(ids);
         await new Promise<void>((resolve) => client.server.clock.soon(resolve));
-        await writeAdmission(client);
+        await waitForWriteAdmission(client);
       }
     } catch (error) {
       if (ids.length === 0) throw error;
       // Abort the transaction: earlier batches may span shards, where they cannot be undone
       // separately.
       context.transaction?.end(portableError(error));
-      if (context.isAutocommit && isReply(error)) {
+      if (context.isAutocommit && isReplyError(error)) {
         throw new ReplyError(error.message + PARTLY_APPLIED_NOTE);
       }
       throw error;
@@ -98,7 +98,7 @@ export class ChangeCursor implements BucketCursor {
     const { client, context, limit, bucket, change, onNone } = this.#options;
     const isFirst = this.#isFirst;
     this.#isFirst = false;
-    return inBucket(bucket, () => {
+    return withBucketErrors(bucket, () => {
       return andThen(this.#found.next(limit), (documents) => {
         const insert = isFirst && documents.length === 0 ? onNone : undefined;
         if (documents.length === 0 && insert === undefined) return [];
@@ -108,7 +108,7 @@ export class ChangeCursor implements BucketCursor {
     });
   }
 
-  #batch(ids: readonly BsonValue[]): Batch {
+  #batch(ids: readonly BsonValue[]): CursorBatch {
     const { client, tellsEnd } = this.#options;
     const { isExhausted } = this.#found;
     return {
@@ -124,6 +124,6 @@ export class ChangeCursor implements BucketCursor {
   }
 }
 
-export function idsOf(documents: readonly Buffer[]): readonly BsonValue[] {
+export function documentIds(documents: readonly Buffer[]): readonly BsonValue[] {
   return documents.map((document) => readField(document, "_id") ?? null);
 }

@@ -4,28 +4,34 @@ import { bucketScenario } from "../../../../test/support/bucket-client.ts";
 import { readDocument } from "../../../bson/read.ts";
 import { ObjectId } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
-import { documentIn, newDocumentIn, valueIn } from "./document-forms.ts";
+import { parseDocumentArgument, parseNewDocument, parseDocumentOrArray } from "./document-forms.ts";
 
 const id = "65f0a1b2c3d4e5f601234567";
 
-test("documentIn() understands BSON and JSON", () => {
+test("parseDocumentArgument() understands BSON and JSON", () => {
   const document = new Map([["a", 1]]);
-  assert.deepEqual(documentIn(encodeDocument(document), "Filter"), document);
-  assert.deepEqual(documentIn(Buffer.from('{"a": 1}'), "Filter"), document);
-  assert.throws(() => documentIn(Buffer.from("[1]"), "Filter"), /Filter must be an object/);
-  assert.throws(() => documentIn(Buffer.from([0xff]), "Filter"), /Filter must be JSON in UTF-8/);
+  assert.deepEqual(parseDocumentArgument(encodeDocument(document), "Filter"), document);
+  assert.deepEqual(parseDocumentArgument(Buffer.from('{"a": 1}'), "Filter"), document);
+  assert.throws(
+    () => parseDocumentArgument(Buffer.from("[1]"), "Filter"),
+    /Filter must be an object/,
+  );
+  assert.throws(
+    () => parseDocumentArgument(Buffer.from([0xff]), "Filter"),
+    /Filter must be JSON in UTF-8/,
+  );
 });
 
-test("documentIn() checks BSON", () => {
+test("parseDocumentArgument() checks BSON", () => {
   const damaged = encodeDocument(new Map([["a", "text"]]));
   damaged[4] = 0x55;
-  assert.throws(() => documentIn(damaged, "Filter"));
+  assert.throws(() => parseDocumentArgument(damaged, "Filter"));
 });
 
-test("valueIn() treats a document with the keys 0, 1, 2 as an array", () => {
-  assert.deepEqual(valueIn(Buffer.from("[1, 2]"), "Pipeline"), [1, 2]);
+test("parseDocumentOrArray() treats a document with the keys 0, 1, 2 as an array", () => {
+  assert.deepEqual(parseDocumentOrArray(Buffer.from("[1, 2]"), "Pipeline"), [1, 2]);
   assert.deepEqual(
-    valueIn(
+    parseDocumentOrArray(
       encodeDocument(
         new Map([
           ["0", 1],
@@ -36,15 +42,18 @@ test("valueIn() treats a document with the keys 0, 1, 2 as an array", () => {
     ),
     [1, 2],
   );
-  assert.throws(() => valueIn(Buffer.from("5"), "Pipeline"), /an object or an array, not 5/);
+  assert.throws(
+    () => parseDocumentOrArray(Buffer.from("5"), "Pipeline"),
+    /an object or an array, not 5/,
+  );
 });
 
-test("newDocumentIn() converts a hexadecimal _id to an ObjectId, and keeps any other _id", () => {
+test("parseNewDocument() converts a hexadecimal _id to an ObjectId, and keeps any other _id", () => {
   for (const given of [Buffer.from(`{"_id": "${id}"}`), encodeDocument(new Map([["_id", id]]))]) {
-    assert.deepEqual(readDocument(newDocumentIn(given)).get("_id"), new ObjectId(id));
+    assert.deepEqual(readDocument(parseNewDocument(given)).get("_id"), new ObjectId(id));
   }
   for (const given of [Buffer.from('{"_id": 5}'), encodeDocument(new Map([["_id", 5]]))]) {
-    assert.equal(readDocument(newDocumentIn(given)).get("_id"), 5);
+    assert.equal(readDocument(parseNewDocument(given)).get("_id"), 5);
   }
 });
 

@@ -24,7 +24,7 @@ const spaced = { isSpaced: true } as const;
 const asEntry = { isSpaced: true, hasBareId: true } as const;
 const idName = Buffer.from("_id");
 
-export type ReplyForm = Pick<SessionAttributes, "replyType" | "objectIdFormat">;
+export type DocumentReplyFormat = Pick<SessionAttributes, "replyType" | "objectIdFormat">;
 
 export function isBson(bytes: Buffer): boolean {
   const { length } = bytes;
@@ -37,7 +37,7 @@ function textOf(argument: Buffer, what: string): string {
 }
 
 /** Parses an argument as a document. `what` names the argument in errors, for example "Filter". */
-export function documentIn(argument: Buffer, what: string): BsonDocument {
+export function parseDocumentArgument(argument: Buffer, what: string): BsonDocument {
   if (!isBson(argument)) {
     return parseExtendedDocument(textOf(argument, what), { what, isQuery: true });
   }
@@ -48,20 +48,20 @@ export function documentIn(argument: Buffer, what: string): BsonDocument {
 /**
  * Parses an argument as a document or an array. A BSON document with keys 0, 1, 2 … is an array.
  */
-export function valueIn(argument: Buffer, what: string): BsonDocument | BsonArray {
+export function parseDocumentOrArray(argument: Buffer, what: string): BsonDocument | BsonArray {
   if (isBson(argument)) {
-    const document = documentIn(argument, what);
+    const document = parseDocumentArgument(argument, what);
     const names = [...document.keys()];
     const isList = names.length > 0 && names.every((name, at) => name === String(at));
     return isList ? [...document.values()] : document;
   }
   const value = parseExtendedJson(textOf(argument, what), { what, isQuery: true });
   if (isDocument(value) || isArray(value)) return value;
-  throw new ReplyError(`ERR ${what} must be an object or an array, not ${shown(value)}`);
+  throw new ReplyError(`ERR ${what} must be an object or an array, not ${formatAsJson(value)}`);
 }
 
-/** Converts an argument to the BSON to store. A string _id is converted by objectIdOf(). */
-export function newDocumentIn(argument: Buffer): Buffer {
+/** Converts an argument to the BSON to store. A string _id is converted by coerceObjectId(). */
+export function parseNewDocument(argument: Buffer): Buffer {
   if (!isBson(argument)) {
     const plain = isUtf8(argument) ? plainJsonDocument(argument) : undefined;
     if (plain !== undefined && findElement(plain, 0, idName) === undefined) return plain;
@@ -76,19 +76,23 @@ export function newDocumentIn(argument: Buffer): Buffer {
 
 function withObjectId(document: BsonDocument): BsonDocument {
   const id = document.get("_id");
-  return typeof id === "string" ? new Map(document).set("_id", objectIdOf(id)) : document;
+  return typeof id === "string" ? new Map(document).set("_id", coerceObjectId(id)) : document;
 }
 
 /**
  * Converts a string of 24 hexadecimal digits to an ObjectId, because replies show ObjectIds that
  * way. Returns other values unchanged.
  */
-export function objectIdOf(value: BsonValue): BsonValue {
+export function coerceObjectId(value: BsonValue): BsonValue {
   const isHex = typeof value === "string" && /^[\da-f]{24}$/i.test(value);
   return isHex ? new ObjectId(value.toLowerCase()) : value;
 }
 
-export function writeDocument(reply: ReplyWriter, form: ReplyForm, document: Buffer): void {
+export function writeDocument(
+  reply: ReplyWriter,
+  form: DocumentReplyFormat,
+  document: Buffer,
+): void {
   if (form.replyType === "bson") reply.bulk(document);
   else reply.text(printExtendedJson(document, asEntry));
 }
@@ -96,25 +100,25 @@ export function writeDocument(reply: ReplyWriter, form: ReplyForm, document: Buf
 /**
  * Writes an _id: a string verbatim, an ObjectId in the session's format, and other types as JSON.
  */
-export function writeId(reply: ReplyWriter, form: ReplyForm, id: BsonValue): void {
+export function writeId(reply: ReplyWriter, form: DocumentReplyFormat, id: BsonValue): void {
   if (typeof id === "string") reply.text(id);
-  else if (!(id instanceof ObjectId)) reply.text(shown(id));
+  else if (!(id instanceof ObjectId)) reply.text(formatAsJson(id));
   else if (form.objectIdFormat === "hex") reply.text(id.hex);
   else reply.bulk(Buffer.from(id.hex, "hex"));
 }
 
-export function writeIds(reply: ReplyWriter, form: ReplyForm, ids: BsonArray): void {
+export function writeIds(reply: ReplyWriter, form: DocumentReplyFormat, ids: BsonArray): void {
   reply.array(ids.length);
   for (const id of ids) writeId(reply, form, id);
 }
 
 /** Writes a single value as JSON, or as a BSON document with the field "value". */
-export function writeValue(reply: ReplyWriter, form: ReplyForm, value: BsonValue): void {
+export function writeValue(reply: ReplyWriter, form: DocumentReplyFormat, value: BsonValue): void {
   if (form.replyType === "bson") reply.bulk(encodeDocument(new Map([["value", value]])));
-  else reply.text(shown(value));
+  else reply.text(formatAsJson(value));
 }
 
 /** Formats a value as readable Extended JSON. */
-export function shown(value: BsonValue): string {
+export function formatAsJson(value: BsonValue): string {
   return printExtendedValue(value, spaced);
 }

@@ -14,19 +14,20 @@ const PARTS_MAX = 100;
 const logical: ReadonlySet<string> = new Set(["$and", "$or", "$nor"]);
 
 /** Whether the filter tests the array elements themselves rather than their fields. */
-export function isAboutValues(filter: BsonValue): boolean {
+export function isScalarElementFilter(filter: BsonValue): boolean {
   if (!isDocument(filter)) return false;
   const [first] = filter;
   if (first === undefined) return false;
   const [name, value] = first;
-  if (logical.has(name)) return isArray(value) && value.length > 0 && value.every(isAboutValues);
+  if (logical.has(name))
+    return isArray(value) && value.length > 0 && value.every(isScalarElementFilter);
   return name.startsWith("$") && !/^\$(?:ref|id|db|expr|comment)$/.test(name);
 }
 
 /**
  * Expands a filter to operator documents. An element matches the filter if it matches any of them.
  */
-export function alternatives(filter: BsonDocument): readonly BsonDocument[] {
+export function expandAlternatives(filter: BsonDocument): readonly BsonDocument[] {
   let parts: readonly BsonDocument[] = [new Map()];
   for (const [name, value] of filter) {
     const own = logical.has(name) ? combined(name, value as BsonArray) : [new Map([[name, value]])];
@@ -36,7 +37,7 @@ export function alternatives(filter: BsonDocument): readonly BsonDocument[] {
 }
 
 function combined(name: string, filters: BsonArray): readonly BsonDocument[] {
-  const all = filters.filter(isDocument).map(alternatives);
+  const all = filters.filter(isDocument).map(expandAlternatives);
   if (name === "$or") return all.flat();
   const parts = name === "$and" ? all : all.flat().map((each) => [negated(each)]);
   return parts.reduce<readonly BsonDocument[]>((a, b) => everyPair(a, b), [new Map()]);

@@ -11,31 +11,31 @@ import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt } from "../commands/arguments.ts";
 import type { ReplyFields, ReplyValue, ReplyWriter } from "../reply-writer.ts";
-import { inBucket } from "./bucket-errors.ts";
-import { bucketOptions } from "./bucket-options.ts";
-import { findRequest, queryIn, textOf } from "./find.ts";
-import { bucketName, primaryIndex } from "./index-names.ts";
+import { withBucketErrors } from "./bucket-errors.ts";
+import { parseBucketOptions } from "./bucket-options.ts";
+import { buildFindRequest, parseQueryArgument, truncatedJson } from "./find.ts";
+import { toBucketIndexName, primaryIndexName } from "./index-names.ts";
 import { openBucket } from "./open-bucket.ts";
-import { queryWords } from "./queries.ts";
+import { queryOptionNames } from "./queries.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
 
 const PLANNER_VERSION = 1;
 
-export function explain(
+export function bucketExplain(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = bucketOptions(args, 2, [...queryWords, "ANALYZE", "COUNT"]);
+  const options = parseBucketOptions(args, 2, [...queryOptionNames, "ANALYZE", "COUNT"]);
   const bucket = openBucket(client, argumentAt(args, 0));
-  const asked = queryIn(argumentAt(args, 1));
+  const asked = parseQueryArgument(argumentAt(args, 1));
   const { node } = compileFilter(asked.filter, { now: 0 });
   const { isAnalyzed: isRun, isCount } = options;
-  const request = { ...findRequest(client, { bucket, asked, options }), isRun, isCount };
+  const request = { ...buildFindRequest(client, { bucket, asked, options }), isRun, isCount };
   return andThen(
-    inBucket(bucket.name, () => bucket.documents.explain(bucket.context, request)),
+    withBucketErrors(bucket.name, () => bucket.documents.explain(bucket.context, request)),
     (explanation) => {
-      const plan = new PlanFacts().of(explanation.winningPlan, node);
+      const plan = new PlanFormatter().of(explanation.winningPlan, node);
       // Plans are made for each query: there is no cache.
       reply.value({ is_cached: false, plan, ...analysisOf(explanation) });
     },
@@ -60,7 +60,7 @@ const idKey: BsonDocument = new Map([["_id", 1]]);
 /** A comparison of one field. */
 type Comparison = Extract<FilterNode, { kind: "compare" | "in" }>;
 
-class PlanFacts {
+class PlanFormatter {
   #id = 0;
 
   /** Converts a stage of the engine's plan, including its inputs, to reply fields. */
@@ -70,7 +70,7 @@ class PlanFacts {
     if (name === "SORT" && isDocument(inner)) return this.#withSort(stage, inner, filter);
     if (name === "RECORD_STORE_FAST_COUNT") return this.#node("StoredCount", {});
     if (name === "COUNT_SCAN") {
-      const index = bucketName(String(stage.get("indexName")));
+      const index = toBucketIndexName(String(stage.get("indexName")));
       const predicate = predicateOf(filter);
       return this.#node("CountScan", { scanType: "COUNT_SCAN", index, predicate });
     }
@@ -81,7 +81,7 @@ class PlanFacts {
     if (isDocument(inner)) return this.of(inner, filter);
     return this.#node("FullScan", {
       scanType: "FULL_SCAN",
-      index: primaryIndex,
+      index: primaryIndexName,
       predicate: predicateOf(filter),
     });
   }
@@ -126,7 +126,7 @@ class PlanFacts {
    */
   #scan(stage: BsonDocument, filter: FilterNode): ReplyFields {
     const pattern = stage.get("keyPattern");
-    const index = bucketName(String(stage.get("indexName")));
+    const index = toBucketIndexName(String(stage.get("indexName")));
     const fields = isDocument(pattern) ? [...pattern.keys()] : [];
     const conditions = filter.kind === "and" ? filter.filters : [filter];
     const used = usedConditions(fields, conditions);
@@ -170,7 +170,7 @@ class PlanFacts {
     const lower = used.find((each) => each.kind === "compare" && each.operator.startsWith("g"));
     const upper = used.find((each) => each.kind === "compare" && each.operator.startsWith("l"));
     const bound = (each: Comparison | undefined): ReplyValue => {
-      return each?.kind === "compare" ? textOf(each.value) : null;
+      return each?.kind === "compare" ? truncatedJson(each.value) : null;
     };
     const isIncluded = (each: Comparison | undefined): boolean => {
       return each?.kind === "compare" && each.operator.endsWith("e");
@@ -220,12 +220,12 @@ function comparisonFacts(comparison: Comparison): ReplyFields {
   return {
     selector: comparison.path,
     operator: isIn ? "IN" : comparison.operator.toUpperCase(),
-    operand: textOf(isIn ? comparison.values : comparison.value),
+    operand: truncatedJson(isIn ? comparison.values : comparison.value),
   };
 }
 
 function predicateWith(selector: string, operator: string, operand: BsonValue): ReplyFields {
-  return { type: "PREDICATE", selector, operator, operand: textOf(operand) };
+  return { type: "PREDICATE", selector, operator, operand: truncatedJson(operand) };
 }
 
 function predicateOf(node: FilterNode): ReplyFields {
@@ -275,13 +275,13 @@ function predicateOf(node: FilterNode): ReplyFields {
     case "geo":
       return predicateWith(node.path, "GEO", node.shape);
     case "text":
-      return { type: "TEXT", operand: textOf(node.search) };
+      return { type: "TEXT", operand: truncatedJson(node.search) };
     case "expression":
-      return { type: "EXPRESSION", operand: textOf(node.expression) };
+      return { type: "EXPRESSION", operand: truncatedJson(node.expression) };
     case "script":
       return { type: "WHERE", operand: node.script };
     case "schema":
-      return { type: "SCHEMA", operand: textOf(node.schema) };
+      return { type: "SCHEMA", operand: truncatedJson(node.schema) };
   }
 }
 

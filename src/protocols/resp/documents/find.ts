@@ -13,12 +13,12 @@ import { compileSort } from "../../../mql/compile-sort.ts";
 import { makeCollation } from "../../../mql/make-collation.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
-import { AheadCursor } from "./ahead-cursor.ts";
-import type { Batch, BucketCursor } from "./bucket-cursors.ts";
-import { inBucket } from "./bucket-errors.ts";
+import { LookaheadCursor } from "./ahead-cursor.ts";
+import type { CursorBatch, BucketCursor } from "./bucket-cursors.ts";
+import { withBucketErrors } from "./bucket-errors.ts";
 import type { BucketOptions, SortBy } from "./bucket-options.ts";
-import { filterOf } from "./bucket-filter.ts";
-import { documentIn, shown, writeDocument } from "./document-forms.ts";
+import { translateBucketFilter } from "./bucket-filter.ts";
+import { parseDocumentArgument, formatAsJson, writeDocument } from "./document-forms.ts";
 import type { OpenBucket } from "./open-bucket.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
 
@@ -32,8 +32,8 @@ export interface Query {
   readonly text: string;
 }
 
-export function queryIn(argument: Buffer): Query {
-  return new GivenQuery(documentIn(argument, "Query"));
+export function parseQueryArgument(argument: Buffer): Query {
+  return new GivenQuery(parseDocumentArgument(argument, "Query"));
 }
 
 /** This is a class because creating an object literal with a getter takes a microsecond. */
@@ -42,17 +42,17 @@ class GivenQuery implements Query {
   readonly #given: BsonDocument;
 
   constructor(given: BsonDocument) {
-    this.filter = filterOf(given);
+    this.filter = translateBucketFilter(given);
     this.#given = given;
   }
 
   get text(): string {
-    return textOf(this.#given);
+    return truncatedJson(this.#given);
   }
 }
 
-export function textOf(query: BsonValue): string {
-  const text = shown(query);
+export function truncatedJson(query: BsonValue): string {
+  const text = formatAsJson(query);
   return text.length <= QUERY_LENGTH_MAX ? text : `${text.slice(0, QUERY_LENGTH_MAX)}…`;
 }
 
@@ -65,7 +65,7 @@ export function collationFor(
   return own && makeCollation(own);
 }
 
-export interface Asked {
+export interface FindArguments {
   readonly bucket: OpenBucket;
   readonly asked: Query;
   readonly options: BucketOptions;
@@ -95,7 +95,10 @@ export function indexForSort(
 }
 
 /** Builds the engine's request from a command's filter and options. */
-export function findRequest(client: RespClient, { bucket, asked, options }: Asked): FindRequest {
+export function buildFindRequest(
+  client: RespClient,
+  { bucket, asked, options }: FindArguments,
+): FindRequest {
   const { filter } = asked;
   const { sort, sortBy, resultSort, total, skip, collation } = options;
   const sorted = indexForSort(client, bucket, options);
@@ -113,7 +116,7 @@ export function findRequest(client: RespClient, { bucket, asked, options }: Aske
 }
 
 /** Transforms the documents of a batch before they are sent to the client. */
-export type Shape = (documents: readonly Buffer[]) => readonly Buffer[];
+export type BatchTransform = (documents: readonly Buffer[]) => readonly Buffer[];
 
 export interface DocumentsCursorOptions {
   readonly client: RespClient;
@@ -124,17 +127,17 @@ export interface DocumentsCursorOptions {
   readonly limit: number;
   /** Whether the last reply has the cursor id -1. The TOTAL option enables this. */
   readonly tellsEnd: boolean;
-  readonly shape?: Shape | undefined;
+  readonly shape?: BatchTransform | undefined;
 }
 
 /** A cursor that returns the documents of a query in batches. */
 export class DocumentsCursor implements BucketCursor {
   readonly #options: DocumentsCursorOptions;
-  readonly #found: AheadCursor;
+  readonly #found: LookaheadCursor;
 
   constructor(options: DocumentsCursorOptions) {
     this.#options = options;
-    this.#found = new AheadCursor(options.found);
+    this.#found = new LookaheadCursor(options.found);
   }
 
   get bucket(): string {
@@ -145,14 +148,14 @@ export class DocumentsCursor implements BucketCursor {
     return this.#options.query;
   }
 
-  next(): MaybePromise<Batch> {
+  next(): MaybePromise<CursorBatch> {
     const { limit, bucket } = this.#options;
-    return inBucket(bucket, () => {
+    return withBucketErrors(bucket, () => {
       return andThen(this.#found.next(limit), (documents) => this.#batch(documents));
     });
   }
 
-  #batch(documents: readonly Buffer[]): Batch {
+  #batch(documents: readonly Buffer[]): CursorBatch {
     const { client, shape, tellsEnd } = this.#options;
     const shaped = shape?.(documents) ?? documents;
     const { isExhausted } = this.#found;
@@ -173,7 +176,10 @@ export class DocumentsCursor implements BucketCursor {
 }
 
 /** Returns a transform that sorts each batch separately, for RESULTSORT combined with SORTBY. */
-export function sortedBy({ field, direction }: SortBy, collation: Collation | undefined): Shape {
+export function batchSorter(
+  { field, direction }: SortBy,
+  collation: Collation | undefined,
+): BatchTransform {
   const order = compileSort(new Map([[field, direction]]), { now: 0, collation });
   return (documents) => {
     const entries = documents.map((document) => ({ document, key: order.keyOf(document) }));

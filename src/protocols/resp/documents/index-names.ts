@@ -5,31 +5,31 @@
 import type { BsonDocument } from "../../../bson/types.ts";
 
 /** The name of the _id index, which every bucket has. */
-export const primaryIndex = "primary-index";
+export const primaryIndexName = "primary-index";
 const enginePrimary = "_id_";
 
 /** Converts a BUCKET index name to the engine's name. */
-export function engineName(name: string): string {
-  return name === primaryIndex ? enginePrimary : name;
+export function toEngineIndexName(name: string): string {
+  return name === primaryIndexName ? enginePrimary : name;
 }
 
-export function bucketName(name: string): string {
-  return name === enginePrimary ? primaryIndex : name;
+export function toBucketIndexName(name: string): string {
+  return name === enginePrimary ? primaryIndexName : name;
 }
 
 /** A field of an index, with the name of its type. */
-export interface NamedField {
+export interface TypedIndexField {
   readonly selector: string;
   readonly type: string;
 }
 
 /** Generates a name for an index that the client did not name. */
-export function defaultName(fields: readonly NamedField[]): string {
+export function defaultIndexName(fields: readonly TypedIndexField[]): string {
   return fields.map(({ selector, type }) => `selector:${selector}.bsonType:${type}`).join(".");
 }
 
 /** Returns the field of a single-field index, or undefined for a compound index. */
-export function onlyField(key: BsonDocument): string | undefined {
+export function singleIndexField(key: BsonDocument): string | undefined {
   const [first] = key.keys();
   return key.size === 1 ? first : undefined;
 }

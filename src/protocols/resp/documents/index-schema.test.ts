@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bsonTypes } from "../../../bson/types.ts";
-import { indexRequestsIn } from "./index-schema.ts";
+import { parseIndexSchema } from "./index-schema.ts";
 
 const requests = (schema: unknown) => {
-  return indexRequestsIn(Buffer.from(JSON.stringify(schema)), undefined);
+  return parseIndexSchema(Buffer.from(JSON.stringify(schema)), undefined);
 };
 
-test("indexRequestsIn() returns one request per index", () => {
+test("parseIndexSchema() returns one request per index", () => {
   const options = { unique: true, sparse: true, expire_after_seconds: 5, descending: true };
   const [first, second] = requests({
     at: { bson_type: "datetime", ...options },
@@ -19,7 +19,7 @@ test("indexRequestsIn() returns one request per index", () => {
   assert.deepEqual(second?.key, new Map([["e", "vector"]]));
 });
 
-test("indexRequestsIn() names what is wrong", () => {
+test("parseIndexSchema() names what is wrong", () => {
   const field = { selector: "a", bson_type: "int32" };
   const many = { selector: "b", bson_type: "string", multi_key: true };
   const compound = (schema: object) => ({ $compound: [schema] });

@@ -14,11 +14,11 @@ import { vectorDistances } from "../../../models/documents/vector/distance.ts";
 import { vectorIndexRequest } from "../../../models/documents/vector/vector-index.ts";
 import type { VectorDistance } from "../../../models/documents/vector/distance.ts";
 import { ReplyError } from "../reply-error.ts";
-import { filterOf } from "./bucket-filter.ts";
-import { typeWord } from "./bucket-errors.ts";
-import { collationOf } from "./bucket-options.ts";
-import { documentIn } from "./document-forms.ts";
-import { defaultName } from "./index-names.ts";
+import { translateBucketFilter } from "./bucket-filter.ts";
+import { bucketTypeName } from "./bucket-errors.ts";
+import { translateCollation } from "./bucket-options.ts";
+import { parseDocumentArgument } from "./document-forms.ts";
+import { defaultIndexName } from "./index-names.ts";
 
 const FIELDS_MAX = 32;
 
@@ -54,13 +54,13 @@ function mustBe(name: string, expected: string): ReplyError {
 /**
  * Parses a schema into index requests. String indexes inherit the bucket's collation by default.
  */
-export function indexRequestsIn(
+export function parseIndexSchema(
   argument: Buffer,
   collation: BsonDocument | undefined,
 ): readonly RequestedIndex[] {
   let schema;
   try {
-    schema = documentIn(argument, "Index schema");
+    schema = parseDocumentArgument(argument, "Index schema");
   } catch {
     throw invalid();
   }
@@ -189,10 +189,10 @@ function requestOf(
   if (isUnique && isMultikey) throw new ReplyError("ERR A unique index cannot be multi-key");
   const types = fields.map(({ type }) => type);
   const words = fields.map(({ selector }, at) => {
-    return { selector, type: typeWord(types[at] ?? 0) };
+    return { selector, type: bucketTypeName(types[at] ?? 0) };
   });
   return {
-    name: nameOf(schema) ?? defaultName(words),
+    name: nameOf(schema) ?? defaultIndexName(words),
     key: new Map(fields.map(({ selector, direction }) => [selector, direction])),
     // An array may have elements of several types.
     types: isMultikey ? undefined : types,
@@ -217,7 +217,7 @@ function nameOf(schema: BsonDocument): string | undefined {
 function partialFilterOf(schema: BsonDocument): BsonDocument | undefined {
   const filter = schema.get("partial_filter") ?? undefined;
   if (filter === undefined) return undefined;
-  return filterOf(documentOf("partial_filter", filter, '{"age": {"$gt": 5}}'));
+  return translateBucketFilter(documentOf("partial_filter", filter, '{"age": {"$gt": 5}}'));
 }
 
 function secondsOf(schema: BsonDocument): number | undefined {
@@ -235,7 +235,7 @@ function collationFor(
   const own = schema.get("collation") ?? undefined;
   if (own === undefined) return hasText ? inherited : undefined;
   if (!hasText) throw new ReplyError("ERR Collation is only supported for STRING indexes");
-  return collationOf(documentOf("collation", own, '{"locale": "en"}'));
+  return translateCollation(documentOf("collation", own, '{"locale": "en"}'));
 }
 
 function vectorRequest(schema: BsonDocument): RequestedIndex {

@@ -10,11 +10,11 @@ import { argumentAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyFields, ReplyWriter } from "../reply-writer.ts";
 import type { Subcommands } from "../subcommands.ts";
-import { inBucket, noSuchIndex, typeWord } from "./bucket-errors.ts";
+import { withBucketErrors, noSuchIndex, bucketTypeName } from "./bucket-errors.ts";
 import { findBucket, openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
-import { bucketName, onlyField, primaryIndex } from "./index-names.ts";
-import { indexRequestsIn } from "./index-schema.ts";
+import { toBucketIndexName, singleIndexField, primaryIndexName } from "./index-names.ts";
+import { parseIndexSchema } from "./index-schema.ts";
 import type { RequestedIndex } from "./index-schema.ts";
 
 const bucketKey = { first: 2, last: 2, step: 1 } as const;
@@ -73,15 +73,17 @@ function create(
 ): MaybePromise<void> {
   const { name, documents } = openBucket(client, argumentAt(args, 0));
   const collation = findBucket(client, name)?.options.collation;
-  const indexes = indexRequestsIn(argumentAt(args, 1), collation);
+  const indexes = parseIndexSchema(argumentAt(args, 1), collation);
   checkNew(documents.listIndexes(client.session.context, name), indexes);
-  const begun = inBucket(name, () => documents.beginIndexes(client.session.context, name, indexes));
+  const begun = withBucketErrors(name, () =>
+    documents.beginIndexes(client.session.context, name, indexes),
+  );
   return andThen(begun, () => reply.ok());
 }
 
 function checkNew(known: readonly IndexInfo[], indexes: readonly RequestedIndex[]): void {
   for (const { key, name } of indexes) {
-    const field = onlyField(key);
+    const field = singleIndexField(key);
     const isVector = key.get(field ?? "") === "vector";
     const same = known.find((each) => isSameKey(each.key, key));
     if (same !== undefined && field !== undefined) {
@@ -93,7 +95,7 @@ function checkNew(known: readonly IndexInfo[], indexes: readonly RequestedIndex[
         `ERR A compound index on the same fields already exists: '${same.name}'`,
       );
     }
-    const isTaken = name === primaryIndex || known.some((each) => each.name === name);
+    const isTaken = name === primaryIndexName || known.some((each) => each.name === name);
     if (isTaken) throw new ReplyError(`ERR '${name}' has already exist`);
   }
 }
@@ -114,8 +116,8 @@ function list(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const { name, documents } = openBucket(client, argumentAt(args, 0));
   const names = documents
     .listIndexes(client.session.context, name)
-    .map((index) => bucketName(index.name));
-  reply.value([primaryIndex, ...names]);
+    .map((index) => toBucketIndexName(index.name));
+  reply.value([primaryIndexName, ...names]);
 }
 
 /** Returns the index named by the second argument, or undefined for the _id index. */
@@ -125,7 +127,7 @@ function indexAt(
   args: readonly Buffer[],
 ): IndexInfo | undefined {
   const wanted = argumentAt(args, 1).toString("utf8");
-  if (wanted === primaryIndex) return undefined;
+  if (wanted === primaryIndexName) return undefined;
   const found = documents
     .listIndexes(client.session.context, name)
     .find((each) => each.name === wanted);
@@ -159,7 +161,7 @@ function factsOf(index: IndexInfo): ReplyFields {
   }
   const types = typesOf(index);
   const rest = { status, unique: isUnique, collation: collationFacts(collation) };
-  const selector = onlyField(key);
+  const selector = singleIndexField(key);
   if (selector !== undefined) {
     return { index_type: "single_field", id, selector, bson_type: types[0] ?? "ANY", ...rest };
   }
@@ -174,7 +176,7 @@ function factsOf(index: IndexInfo): ReplyFields {
  */
 function typesOf({ others, types = [] }: IndexInfo): readonly string[] {
   const names = others?.get("typeNames");
-  return isArray(names) ? names.map(String) : types.map(typeWord);
+  return isArray(names) ? names.map(String) : types.map(bucketTypeName);
 }
 
 /** The collation fields, as pairs of BUCKET's name and MongoDB's name. */
@@ -215,7 +217,7 @@ function drop(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   const bucket = openBucket(client, argumentAt(args, 0));
   const index = indexAt(client, bucket, args);
   if (index === undefined) throw new ReplyError("ERR Cannot drop the primary index");
-  inBucket(bucket.name, () => {
+  withBucketErrors(bucket.name, () => {
     bucket.documents.dropIndexes(bucket.context, bucket.name, index.name);
   });
   reply.ok();

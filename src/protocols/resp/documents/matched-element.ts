@@ -25,7 +25,7 @@ export function elementFinder(
   path: string,
   collation?: Collation,
 ): FindElement | undefined {
-  const about = aboutElements(filter, path);
+  const about = elementConditions(filter, path);
   if (about === undefined) return undefined;
   const compiled = compileFilter(about, { now: 0, collation });
   return (elements) => {
@@ -37,13 +37,13 @@ export function elementFinder(
 }
 
 /** Extracts the filter's conditions on the array's elements, as a filter on a single element. */
-function aboutElements(filter: BsonDocument, path: string): BsonDocument | undefined {
+function elementConditions(filter: BsonDocument, path: string): BsonDocument | undefined {
   const parts: BsonDocument[] = [];
   for (const [name, value] of filter) {
     if (name === "$and" || name === "$or") {
       const inner = (isArray(value) ? value : [])
         .filter(isDocument)
-        .map((each) => aboutElements(each, path))
+        .map((each) => elementConditions(each, path))
         .filter((each) => each !== undefined);
       if (inner.length > 0) parts.push(new Map([[name, inner]]));
     } else if (name === path) {

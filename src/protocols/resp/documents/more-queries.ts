@@ -5,58 +5,64 @@ import { firstDocument } from "../../../engine/documents/document-cursor.ts";
 import type { FindRequest, MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
-import { checkNeeds } from "../access.ts";
+import { checkPermissions } from "../access.ts";
 import type { RespClient } from "../command.ts";
-import { argumentAt, isWord } from "../commands/arguments.ts";
+import { argumentAt, isKeyword } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { inBucket } from "./bucket-errors.ts";
-import { bucketOptions } from "./bucket-options.ts";
+import { withBucketErrors } from "./bucket-errors.ts";
+import { parseBucketOptions } from "./bucket-options.ts";
 import { bucketProjection } from "./bucket-projection.ts";
-import type { BucketOptions, OptionWord } from "./bucket-options.ts";
-import { bucketUpdateIn, updatesFor } from "./bucket-update.ts";
+import type { BucketOptions, BucketOptionName } from "./bucket-options.ts";
+import { parseBucketUpdate, translateUpdate } from "./bucket-update.ts";
 import type { BucketUpdate } from "./bucket-update.ts";
-import { valueIn, writeDocument, writeValue } from "./document-forms.ts";
-import { collationFor, DocumentsCursor, findRequest, queryIn, textOf } from "./find.ts";
+import { parseDocumentOrArray, writeDocument, writeValue } from "./document-forms.ts";
+import {
+  collationFor,
+  DocumentsCursor,
+  buildFindRequest,
+  parseQueryArgument,
+  truncatedJson,
+} from "./find.ts";
 import type { Query } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
-import { answerFirst } from "./queries.ts";
+import { replyWithFirstBatch } from "./queries.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
 
 const everything: Query = { filter: new Map(), text: "{}" };
 
 function queryAt(args: readonly Buffer[], at: number): Query {
   const argument = args[at];
-  return argument === undefined ? everything : queryIn(argument);
+  return argument === undefined ? everything : parseQueryArgument(argument);
 }
 
-export function count(
+export function bucketCount(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = bucketOptions(args, 2, ["COLLATION", "HINT", "SKIP", "TOTAL"]);
+  const options = parseBucketOptions(args, 2, ["COLLATION", "HINT", "SKIP", "TOTAL"]);
   const bucket = openBucket(client, argumentAt(args, 0));
-  const request = findRequest(client, { bucket, asked: queryAt(args, 1), options });
+  const request = buildFindRequest(client, { bucket, asked: queryAt(args, 1), options });
   return andThen(
-    inBucket(bucket.name, () => bucket.documents.count(bucket.context, request)),
+    withBucketErrors(bucket.name, () => bucket.documents.count(bucket.context, request)),
     (found) => reply.integer(found),
   );
 }
 
-export function distinct(
+export function bucketDistinct(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = bucketOptions(args, 3, ["COLLATION", "HINT"]);
+  const options = parseBucketOptions(args, 3, ["COLLATION", "HINT"]);
   const bucket = openBucket(client, argumentAt(args, 0));
   const path = argumentAt(args, 1).toString("utf8");
   const asked = queryAt(args, 2);
-  const request = { ...findRequest(client, { bucket, asked, options }), path };
+  const request = { ...buildFindRequest(client, { bucket, asked, options }), path };
   return andThen(
-    inBucket(bucket.name, () => bucket.documents.distinct(bucket.context, request)),
+    withBucketErrors(bucket.name, () => bucket.documents.distinct(bucket.context, request)),
     (values) => {
       reply.array(values.length);
       for (const value of values) writeValue(reply, client.attributes, value);
@@ -64,30 +70,30 @@ export function distinct(
   );
 }
 
-export function aggregate(
+export function bucketAggregate(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = bucketOptions(args, 2, ["COLLATION", "HINT", "LIMIT"]);
+  const options = parseBucketOptions(args, 2, ["COLLATION", "HINT", "LIMIT"]);
   const bucket = openBucket(client, argumentAt(args, 0));
   const pipeline = pipelineIn(args);
   const { collation, hint } = options;
   const request = { bucket: bucket.name, pipeline, collation, hint };
   const place = { namespace: client.session.namespaceName, bucket: bucket.name };
-  checkNeeds(client, documentOperations.aggregate.needs([pipeline], place));
+  checkPermissions(client, documentOperations.aggregate.needs([pipeline], place));
   return andThen(
-    inBucket(bucket.name, () => bucket.documents.aggregate(bucket.context, request)),
+    withBucketErrors(bucket.name, () => bucket.documents.aggregate(bucket.context, request)),
     (found) => {
       const cursor = new DocumentsCursor({
         client,
         bucket: bucket.name,
-        query: { text: textOf(pipeline) },
+        query: { text: truncatedJson(pipeline) },
         found,
         limit: options.limit || client.attributes.limit,
         tellsEnd: false,
       });
-      return answerFirst(client, { kind: "QUERY", cursor }, reply);
+      return replyWithFirstBatch(client, { kind: "QUERY", cursor }, reply);
     },
   );
 }
@@ -96,24 +102,24 @@ export function aggregate(
  * Atomically finds and changes one document, and replies with the document or null. The third
  * argument is an update or the keyword REMOVE.
  */
-export function findAndModify(
+export function bucketFindAndModify(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = bucketOptions(args, 3, modifyWords);
-  const isRemoved = isWord(args[2], "REMOVE");
-  const given = isRemoved ? undefined : bucketUpdateIn(argumentAt(args, 2));
+  const options = parseBucketOptions(args, 3, modifyWords);
+  const isRemoved = isKeyword(args[2], "REMOVE");
+  const given = isRemoved ? undefined : parseBucketUpdate(argumentAt(args, 2));
   if (isRemoved && (options.returnsNew === true || options.isUpsert === true)) {
     throw new ReplyError("ERR REMOVE cannot be combined with NEW and UPSERT");
   }
   const bucket = openBucket(client, argumentAt(args, 0));
-  const asked = queryIn(argumentAt(args, 1));
+  const asked = parseQueryArgument(argumentAt(args, 1));
   const { filter } = asked;
   const collation = collationFor(bucket, options);
   const projection = bucketProjection(options.projection, { filter, collation });
-  const modified = inBucket(bucket.name, () => {
-    const request = { ...findRequest(client, { bucket, asked, options }), filter };
+  const modified = withBucketErrors(bucket.name, () => {
+    const request = { ...buildFindRequest(client, { bucket, asked, options }), filter };
     return bucket.documents.atomically(bucket.context, bucket.name, (context) => {
       if (given === undefined) return bucket.documents.findAndModify(context, request);
       const first = firstDocument(bucket.documents.find(context, { ...request, limit: 1 }));
@@ -127,7 +133,7 @@ export function findAndModify(
   });
 }
 
-const modifyWords: readonly OptionWord[] = [
+const modifyWords: readonly BucketOptionName[] = [
   "SORT",
   "SORTBY",
   "PROJECTION",
@@ -160,7 +166,7 @@ function modifyOne(
     const inserting = { ...request, update, arrayFilters: filters, isUpsert: true, returnsNew };
     return documents.findAndModify(context, inserting);
   }
-  const [group] = updatesFor([found], given, { filter, collation });
+  const [group] = translateUpdate([found], given, { filter, collation });
   // No part of the update applies to this document.
   if (group === undefined) return { document: found };
   const { ids, ...changes } = group;
@@ -170,14 +176,14 @@ function modifyOne(
 }
 
 function pipelineIn(args: readonly Buffer[]): BsonArray {
-  const given = valueIn(argumentAt(args, 1), "Pipeline");
+  const given = parseDocumentOrArray(argumentAt(args, 1), "Pipeline");
   // An empty array in BSON is an empty document.
   const pipeline = isDocument(given) && given.size === 0 ? [] : given;
   if (isArray(pipeline)) return pipeline;
   throw new ReplyError("ERR Pipeline must be an array of stages");
 }
 
-export function aggregateWrites(args: readonly Buffer[]): boolean {
+export function isWritingPipeline(args: readonly Buffer[]): boolean {
   try {
     return documentOperations.aggregate.writes([pipelineIn(args)]);
   } catch {

@@ -5,7 +5,7 @@ import type { Documents } from "../../../engine/documents/documents.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
-import { beingRemoved, noSuchBucket } from "./bucket-errors.ts";
+import { bucketBeingRemovedError, noSuchBucket } from "./bucket-errors.ts";
 import { isUtf8 } from "node:buffer";
 
 export interface OpenBucket {
@@ -17,7 +17,7 @@ export interface OpenBucket {
   readonly context: CallContext;
 }
 
-export function documentsOf(client: RespClient): Documents {
+export function documentServiceOf(client: RespClient): Documents {
   return client.server.engine.documents;
 }
 
@@ -25,23 +25,28 @@ export function documentsOf(client: RespClient): Documents {
  * Decodes a bucket name. Invalid UTF-8 is rejected, because it would become U+FFFD and make
  * different names equal.
  */
-export function nameIn(argument: Buffer): string {
+export function parseBucketName(argument: Buffer): string {
   if (!isUtf8(argument)) throw new ReplyError("ERR bucket names must be UTF-8");
   return argument.toString("utf8");
 }
 
 /** Returns the bucket, or undefined if it does not exist. Throws if it is being removed. */
 export function findBucket(client: RespClient, name: string): BucketInfo | undefined {
-  const found = documentsOf(client).findBucket(client.session.context, name);
-  if (found?.isRemoved === true) throw beingRemoved(name);
+  const found = documentServiceOf(client).findBucket(client.session.context, name);
+  if (found?.isRemoved === true) throw bucketBeingRemovedError(name);
   return found;
 }
 
 /** Returns the bucket that the argument names, or throws NOSUCHBUCKET. */
 export function openBucket(client: RespClient, argument: Buffer): OpenBucket {
-  const name = nameIn(argument);
+  const name = parseBucketName(argument);
   const found = findBucket(client, name);
   if (found === undefined) throw noSuchBucket(name);
   const { context } = client.session;
-  return { name, collation: found.options.collation, documents: documentsOf(client), context };
+  return {
+    name,
+    collation: found.options.collation,
+    documents: documentServiceOf(client),
+    context,
+  };
 }

@@ -4,27 +4,33 @@ import type { AtomicWork } from "../../../engine/documents/document-calls.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import type { CallContext } from "../../../engine/sessions/call-context.ts";
 import type { RespClient } from "../command.ts";
-import { argumentAt, wordAt } from "../commands/arguments.ts";
-import { arityError, notAnInteger, ReplyError } from "../reply-error.ts";
+import { argumentAt, keywordAt } from "../commands/arguments.ts";
+import { arityError, notAnIntegerError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { BucketCursors, endedCursor, cursorKinds, writeBatch } from "./bucket-cursors.ts";
+import { BucketCursors, exhaustedCursor, cursorKinds, writeBatch } from "./bucket-cursors.ts";
 import type { BucketCursor, CursorKind } from "./bucket-cursors.ts";
-import { inBucket } from "./bucket-errors.ts";
-import { BATCH_MAX, bucketOptions } from "./bucket-options.ts";
-import type { BucketOptions, OptionWord } from "./bucket-options.ts";
+import { withBucketErrors } from "./bucket-errors.ts";
+import { BATCH_DOCUMENTS_MAX, parseBucketOptions } from "./bucket-options.ts";
+import type { BucketOptions, BucketOptionName } from "./bucket-options.ts";
 import { bucketProjection } from "./bucket-projection.ts";
-import { bucketUpdateIn, checkReplacement, updatesFor } from "./bucket-update.ts";
+import { parseBucketUpdate, checkReplacement, translateUpdate } from "./bucket-update.ts";
 import type { BucketUpdate } from "./bucket-update.ts";
-import { ChangeCursor, idsOf } from "./change-cursor.ts";
+import { ChangeCursor, documentIds } from "./change-cursor.ts";
 import type { ChangeDocuments } from "./change-cursor.ts";
-import { collationFor, DocumentsCursor, findRequest, queryIn, sortedBy } from "./find.ts";
-import type { Asked, Query, Shape } from "./find.ts";
+import {
+  collationFor,
+  DocumentsCursor,
+  buildFindRequest,
+  parseQueryArgument,
+  batchSorter,
+} from "./find.ts";
+import type { FindArguments, Query, BatchTransform } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import type { OpenBucket } from "./open-bucket.ts";
-import { writeAdmission } from "../command-writes.ts";
+import { waitForWriteAdmission } from "../command-writes.ts";
 import { andThen, mapInOrder } from "../../../engine/documents/soon.ts";
 
-export const queryWords: readonly OptionWord[] = [
+export const queryOptionNames: readonly BucketOptionName[] = [
   "SORTBY",
   "RESULTSORT",
   "SORT",
@@ -35,11 +41,17 @@ export const queryWords: readonly OptionWord[] = [
   "SKIP",
   "TOTAL",
 ];
-const deleteWords: readonly OptionWord[] = ["COLLATION", "HINT", "LIMIT", "TOTAL", "ALL"];
-const updateWords: readonly OptionWord[] = [...deleteWords, "SORTBY", "SORT", "SKIP", "UPSERT"];
+const deleteWords: readonly BucketOptionName[] = ["COLLATION", "HINT", "LIMIT", "TOTAL", "ALL"];
+const updateWords: readonly BucketOptionName[] = [
+  ...deleteWords,
+  "SORTBY",
+  "SORT",
+  "SKIP",
+  "UPSERT",
+];
 
 /** Registers the cursor and replies with its first batch. */
-export function answerFirst(
+export function replyWithFirstBatch(
   client: RespClient,
   { kind, cursor }: { readonly kind: CursorKind; readonly cursor: BucketCursor },
   reply: ReplyWriter,
@@ -54,34 +66,34 @@ export function answerFirst(
   if (first instanceof Promise) first.catch(() => cursor.close());
   return andThen(first, (batch) => {
     // An exhausted cursor is replaced by a stub, or not registered at all if the reply has no id.
-    const known = batch.isExhausted ? endedCursor(cursor, batch) : cursor;
+    const known = batch.isExhausted ? exhaustedCursor(cursor, batch) : cursor;
     writeBatch(reply, batch.isOver ? 0 : BucketCursors.of(client).add(kind, known), batch);
   });
 }
 
-export function query(
+export function bucketQuery(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = bucketOptions(args, 2, queryWords);
+  const options = parseBucketOptions(args, 2, queryOptionNames);
   const bucket = openBucket(client, argumentAt(args, 0));
-  const asked = queryIn(argumentAt(args, 1));
+  const asked = parseQueryArgument(argumentAt(args, 1));
   const collation = collationFor(bucket, options);
   const projection = bucketProjection(options.projection, { filter: asked.filter, collation });
   const { sortBy, resultSort, limit, total } = options;
-  const sorted = sortBy && resultSort && sortedBy(resultSort, collation);
-  const shape: Shape = (documents) => {
+  const sorted = sortBy && resultSort && batchSorter(resultSort, collation);
+  const shape: BatchTransform = (documents) => {
     const inOrder = sorted?.(documents) ?? documents;
     return projection.apply === undefined ? inOrder : inOrder.map(projection.apply);
   };
   const request = {
-    ...findRequest(client, { bucket, asked, options }),
+    ...buildFindRequest(client, { bucket, asked, options }),
     // Sorting a batch may need fields that the projection would remove.
     projection: sorted === undefined ? projection.spec : undefined,
   };
   return andThen(
-    inBucket(bucket.name, () => bucket.documents.find(bucket.context, request)),
+    withBucketErrors(bucket.name, () => bucket.documents.find(bucket.context, request)),
     (found) => {
       const cursor = new DocumentsCursor({
         client,
@@ -92,7 +104,7 @@ export function query(
         tellsEnd: total !== undefined,
         shape,
       });
-      return answerFirst(client, { kind: "QUERY", cursor }, reply);
+      return replyWithFirstBatch(client, { kind: "QUERY", cursor }, reply);
     },
   );
 }
@@ -108,9 +120,9 @@ interface Change {
 
 function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): MaybePromise<void> {
   const { bucket, asked, options, change, onNone } = work;
-  const request = findRequest(client, { bucket, asked, options });
+  const request = buildFindRequest(client, { bucket, asked, options });
   return andThen(
-    inBucket(bucket.name, () => bucket.documents.find(bucket.context, request)),
+    withBucketErrors(bucket.name, () => bucket.documents.find(bucket.context, request)),
     (found) => {
       const cursor = new ChangeCursor({
         client,
@@ -124,40 +136,40 @@ function changeInBatches(client: RespClient, work: Change, reply: ReplyWriter): 
         change,
         onNone,
       });
-      return answerFirst(client, { kind: work.kind, cursor }, reply);
+      return replyWithFirstBatch(client, { kind: work.kind, cursor }, reply);
     },
   );
 }
 
-export function remove(
+export function bucketDelete(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = bucketOptions(args, 2, deleteWords);
+  const options = parseBucketOptions(args, 2, deleteWords);
   const bucket = openBucket(client, argumentAt(args, 0));
-  const asked = queryIn(argumentAt(args, 1));
+  const asked = parseQueryArgument(argumentAt(args, 1));
   const { name, documents } = bucket;
   const { collation } = options;
   const change: ChangeDocuments = (context, found) => {
-    const ids = idsOf(found);
+    const ids = documentIds(found);
     const request = { bucket: name, filter: asked.filter, ids, collation, isMulti: true };
     return andThen(documents.delete(context, request), ({ deletedIds }) => deletedIds);
   };
   return changeInBatches(client, { kind: "DELETE", bucket, asked, options, change }, reply);
 }
 
-export function update(
+export function bucketUpdate(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): MaybePromise<void> {
-  const options = bucketOptions(args, 3, updateWords);
-  const given = bucketUpdateIn(argumentAt(args, 2));
+  const options = parseBucketOptions(args, 3, updateWords);
+  const given = parseBucketUpdate(argumentAt(args, 2));
   const bucket = openBucket(client, argumentAt(args, 0));
-  const asked = queryIn(argumentAt(args, 1));
+  const asked = parseQueryArgument(argumentAt(args, 1));
   const { total, isAll, limit } = options;
-  const batchMax = isAll === true ? BATCH_MAX : limit || client.attributes.limit;
+  const batchMax = isAll === true ? BATCH_DOCUMENTS_MAX : limit || client.attributes.limit;
   const countMax = total === 1 ? 1 : batchMax;
   checkReplacement(given, { filter: asked.filter, countMax });
   const isUpsert = given.isUpsert || options.isUpsert === true;
@@ -169,25 +181,25 @@ export function update(
       bucket,
       asked,
       options,
-      change: (context, found) => changeThose(context, updating, found),
+      change: (context, found) => updateMatched(context, updating, found),
       onNone: isUpsert ? (context) => upsert(context, updating) : undefined,
     },
     reply,
   );
 }
 
-interface Updating extends Asked {
+interface Updating extends FindArguments {
   readonly given: BucketUpdate;
 }
 
-function changeThose(
+function updateMatched(
   context: CallContext,
   { bucket, asked, options, given }: Updating,
   found: readonly Buffer[],
 ): MaybePromise<readonly BsonValue[]> {
   const { filter } = asked;
   const collation = collationFor(bucket, options);
-  const results = mapInOrder(updatesFor(found, given, { filter, collation }), (group) => {
+  const results = mapInOrder(translateUpdate(found, given, { filter, collation }), (group) => {
     const request = { bucket: bucket.name, filter, collation: options.collation, ...group };
     // The engine rejects a replacement document if `isMulti` is set.
     const isMulti = group.ids.length > 1;
@@ -217,7 +229,7 @@ function upsert(
 }
 
 function kindAt(args: readonly Buffer[]): CursorKind {
-  const word = wordAt(args, 0);
+  const word = keywordAt(args, 0);
   const kind = cursorKinds.find((each) => each === word);
   if (kind !== undefined) return kind;
   throw new ReplyError(`ERR Unknown '${argumentAt(args, 0).toString("latin1")}' action`);
@@ -225,11 +237,11 @@ function kindAt(args: readonly Buffer[]): CursorKind {
 
 function cursorAt(args: readonly Buffer[]): number {
   const text = argumentAt(args, 1).toString("latin1");
-  if (!/^-?\d{1,15}$/.test(text)) throw notAnInteger();
+  if (!/^-?\d{1,15}$/.test(text)) throw notAnIntegerError();
   return Number(text);
 }
 
-export function advance(
+export function advanceCursor(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -238,7 +250,7 @@ export function advance(
   const id = cursorAt(args);
   const cursors = BucketCursors.of(client);
   const cursor = cursors.use(kind, id);
-  const admission = kind === "QUERY" ? undefined : writeAdmission(client);
+  const admission = kind === "QUERY" ? undefined : waitForWriteAdmission(client);
   const next = (): MaybePromise<void> =>
     andThen(cursor.next(), (batch) => {
       if (batch.isOver) cursors.close(kind, id);
@@ -247,7 +259,7 @@ export function advance(
   return admission === undefined ? next() : admission.then(next);
 }
 
-export function close(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
+export function closeCursor(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const kind = kindAt(args);
   const id = cursorAt(args);
   if (!BucketCursors.of(client).close(kind, id)) throw new ReplyError("ERR no cursor found");

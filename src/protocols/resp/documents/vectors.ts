@@ -13,15 +13,20 @@ import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { floatsIn, vectorOfValue } from "../../../mql/vector-value.ts";
 import type { RespClient } from "../command.ts";
-import { argumentAt, wordAt } from "../commands/arguments.ts";
+import { argumentAt, keywordAt } from "../commands/arguments.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { doubleText } from "../reply-writer.ts";
-import { filterOf } from "./bucket-filter.ts";
-import { inBucket } from "./bucket-errors.ts";
-import { collationIn, duplicateArgument, expected, unknownArgument } from "./bucket-options.ts";
+import { translateBucketFilter } from "./bucket-filter.ts";
+import { withBucketErrors } from "./bucket-errors.ts";
+import {
+  parseCollationOption,
+  duplicateArgument,
+  optionValueError,
+  unknownArgument,
+} from "./bucket-options.ts";
 import { bucketProjection } from "./bucket-projection.ts";
-import { documentIn, writeDocument } from "./document-forms.ts";
+import { parseDocumentArgument, writeDocument } from "./document-forms.ts";
 import { collationFor } from "./find.ts";
 import { openBucket } from "./open-bucket.ts";
 import { andThen } from "../../../engine/documents/soon.ts";
@@ -45,7 +50,7 @@ function optionsIn(args: readonly Buffer[]): VectorOptions {
   const options: Values = {};
   const seen = new Set<string>();
   for (let at = 3; at < args.length; at += 2) {
-    const word = wordAt(args, at);
+    const word = keywordAt(args, at);
     if (seen.has(word)) throw duplicateArgument(word);
     seen.add(word);
     read(word, args[at + 1], options);
@@ -56,15 +61,15 @@ function optionsIn(args: readonly Buffer[]): VectorOptions {
 function read(word: string, value: Buffer | undefined, options: Values): void {
   switch (word) {
     case "FILTER":
-      if (value === undefined) throw expected(word, "a BQL expression");
-      options.filter = filterOf(documentIn(value, "Filter"));
+      if (value === undefined) throw optionValueError(word, "a BQL expression");
+      options.filter = translateBucketFilter(parseDocumentArgument(value, "Filter"));
       break;
     case "PROJECTION":
-      if (value === undefined) throw expected(word, "a projection specification");
-      options.projection = documentIn(value, "Projection");
+      if (value === undefined) throw optionValueError(word, "a projection specification");
+      options.projection = parseDocumentArgument(value, "Projection");
       break;
     case "COLLATION":
-      options.collation = collationIn(value);
+      options.collation = parseCollationOption(value);
       break;
     case "TOP":
       options.top = wholeIn(word, value, { least: 0, what: "a non-negative integer" });
@@ -87,7 +92,7 @@ function numberIn(word: string, value: Buffer | undefined, what: string): number
   const text = value?.toString("latin1") ?? "";
   const number = /^[+-]?(?:\d+\.?\d*|\.\d+)(?:e[+-]?\d+)?$/i.test(text) ? Number(text) : Number.NaN;
   if (Number.isFinite(number)) return number;
-  throw expected(word, what);
+  throw optionValueError(word, what);
 }
 
 function wholeIn(
@@ -110,7 +115,7 @@ function numbersIn(argument: Buffer): Float32Array | undefined {
   return vectorOfValue(parseExtendedJson(argument.toString("utf8"), { what: "Vector" }));
 }
 
-export function search(
+export function bucketVectorSearch(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
@@ -133,7 +138,7 @@ export function search(
     candidatesMax: candidates,
     collation,
   };
-  const found = inBucket(bucket.name, () => {
+  const found = withBucketErrors(bucket.name, () => {
     try {
       return bucket.documents.searchVectors(bucket.context, request);
     } catch (error) {

@@ -10,28 +10,28 @@ import { BsonDate } from "../../../bson/types.ts";
 import { readDocument } from "../../../bson/read.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import type { ChangeFeed, DocumentChange } from "../../../engine/documents/documents-api.ts";
-import type { WaitEnd } from "../../clients.ts";
+import type { UnblockReason } from "../../clients.ts";
 import { checkAccess } from "../access.ts";
 import type { RespClient } from "../command.ts";
 import { argumentAt } from "../commands/arguments.ts";
 import { unblockedError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import { Words } from "../words.ts";
-import { inBucket } from "./bucket-errors.ts";
+import { ArgumentReader } from "../words.ts";
+import { withBucketErrors } from "./bucket-errors.ts";
 import { writeDocument } from "./document-forms.ts";
-import { documentsOf, openBucket } from "./open-bucket.ts";
+import { documentServiceOf, openBucket } from "./open-bucket.ts";
 
 const COUNT = 100;
 const COUNT_MAX = 10_000;
 /** The maximum timeout, which is the longest delay that a timer supports. */
 const TIMEOUT_MS_MAX = 2 ** 31 - 1;
 
-export async function watch(
+export async function bucketWatch(
   client: RespClient,
   args: readonly Buffer[],
   reply: ReplyWriter,
 ): Promise<void> {
-  const options = new Words(args.slice(1)).options(["AFTER", "COUNT", "TIMEOUT"]);
+  const options = new ArgumentReader(args.slice(1)).options(["AFTER", "COUNT", "TIMEOUT"]);
   const after = options.text("AFTER");
   const count = Math.min(options.integer("COUNT") || COUNT, COUNT_MAX);
   const timeoutMs = Math.min(options.integer("TIMEOUT") ?? TIMEOUT_MS_MAX, TIMEOUT_MS_MAX);
@@ -40,10 +40,10 @@ export async function watch(
   const bucket = isAll ? undefined : openBucket(client, argument).name;
   const { context } = client.session;
   await context.settled();
-  const feed = await inBucket(bucket ?? "*", () => {
-    return documentsOf(client).watch(context, { bucket, after });
+  const feed = await withBucketErrors(bucket ?? "*", () => {
+    return documentServiceOf(client).watch(context, { bucket, after });
   });
-  let ended: WaitEnd | undefined;
+  let ended: UnblockReason | undefined;
   client.cancelWait = (why) => {
     ended = why;
     feed.close();

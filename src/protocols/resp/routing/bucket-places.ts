@@ -8,8 +8,8 @@ import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { SentCommand } from "../command.ts";
 import { shardOfCursor } from "../documents/bucket-cursors.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import type { Parts } from "./parts.ts";
-import { firstError, itemsIn } from "./read-reply.ts";
+import type { RoutingContext } from "./parts.ts";
+import { firstError, replyElements } from "./read-reply.ts";
 
 const onOneBucket = /^BUCKET\.(?:INSERT|QUERY|UPDATE|DELETE|COUNT|DISTINCT|FINDANDMODIFY|VECTOR)$/;
 const withCursor = /^BUCKET\.(?:QUERY|UPDATE|DELETE|AGGREGATE)$/;
@@ -17,7 +17,7 @@ const REMEMBERED_MAX = 1_000;
 /** The placeholder shard number after a write that may create the bucket on any shard. */
 const UNKNOWN = -1;
 
-export interface BucketPlace {
+export interface BucketRoute {
   readonly shard: number;
   /** Whether the command uses no other bucket, so that it may overtake commands on other shards. */
   readonly isNarrow: boolean;
@@ -30,12 +30,12 @@ export interface BucketPlace {
 }
 
 /** Routes the document commands of one client, and remembers where they were sent. */
-export class BucketPlaces {
+export class BucketRouter {
   /** The shard to which the last command on each bucket was sent. */
   readonly #last = new Map<string, number>();
   readonly #used = new Set([META_SHARD]);
 
-  placeOf(parts: Parts, command: SentCommand): BucketPlace {
+  placeOf(parts: RoutingContext, command: SentCommand): BucketRoute {
     const { session, server } = parts.client;
     const { spec, args } = command;
     if (parts.coordinator.isOpen || !onOneBucket.test(spec.name)) {
@@ -55,12 +55,12 @@ export class BucketPlaces {
   /**
    * Whether the bucket's route may have changed, so that all earlier commands must complete first.
    */
-  hasChanged({ shard, bucket }: BucketPlace): boolean {
+  hasChanged({ shard, bucket }: BucketRoute): boolean {
     if (bucket === undefined) return false;
     return this.#last.size >= REMEMBERED_MAX || (this.#last.get(bucket) ?? shard) !== shard;
   }
 
-  sent({ shard, bucket, last = shard }: BucketPlace): void {
+  sent({ shard, bucket, last = shard }: BucketRoute): void {
     if (bucket === undefined) return;
     if (this.#last.size >= REMEMBERED_MAX) this.#last.clear();
     this.#last.set(bucket, last);
@@ -73,16 +73,20 @@ export class BucketPlaces {
   }
 
   /** Runs BUCKET.CURSORS on every shard that the client has used, and merges the replies. */
-  readonly listCursors = async (parts: Parts, command: SentCommand, reply: ReplyWriter) => {
+  readonly listCursors = async (
+    parts: RoutingContext,
+    command: SentCommand,
+    reply: ReplyWriter,
+  ) => {
     const shards = [...this.#used].filter((shard) => shard === META_SHARD || parts.links.to(shard));
     const replies = await Promise.all(shards.map((shard) => parts.part(shard, command)));
     const error = firstError(replies);
     if (error !== undefined) return reply.raw(error);
-    const maps = replies.map(itemsIn);
+    const maps = replies.map(replyElements);
     const kinds = (maps[0] ?? []).filter((_, at) => at % 2 === 0);
     reply.map(kinds.length);
     for (const [at, kind] of kinds.entries()) {
-      const items = maps.flatMap((each) => itemsIn(each[2 * at + 1] as Buffer));
+      const items = maps.flatMap((each) => replyElements(each[2 * at + 1] as Buffer));
       reply.raw(kind);
       reply.map(items.length / 2);
       for (const item of items) reply.raw(item);
@@ -92,7 +96,11 @@ export class BucketPlaces {
 }
 
 /** Sets the client's `cursorHome`, if this is its first command that can open a cursor. */
-export function chooseCursorHome(parts: Parts, { spec }: SentCommand, shard: number): void {
+export function initCursorHomeShard(
+  parts: RoutingContext,
+  { spec }: SentCommand,
+  shard: number,
+): void {
   if (parts.client.cursorHome !== undefined || !withCursor.test(spec.name)) return;
   parts.client.cursorHome = shard;
   parts.forwarder.context++;
@@ -101,7 +109,10 @@ export function chooseCursorHome(parts: Parts, { spec }: SentCommand, shard: num
 /**
  * Returns the shard of a command's cursor. If that shard is down, the meta shard reports the error.
  */
-export function cursorShard({ links, client }: Parts, { spec, args }: SentCommand): number {
+export function cursorShard(
+  { links, client }: RoutingContext,
+  { spec, args }: SentCommand,
+): number {
   if (spec.name !== "BUCKET.ADVANCE" && spec.name !== "BUCKET.CLOSE") return META_SHARD;
   const shard = shardOfCursor(client, Number(String(args[1])));
   return links.to(shard) === undefined ? META_SHARD : shard;

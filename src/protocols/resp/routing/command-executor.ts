@@ -9,23 +9,28 @@ import type { CountedCommand, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
-import { processEnded } from "./forwarder.ts";
-import { Parts } from "./parts.ts";
-import type { PartsHost } from "./parts.ts";
+import { processEndedMessage } from "./forwarder.ts";
+import { RoutingContext } from "./parts.ts";
+import type { RoutingHost } from "./parts.ts";
 import { isWrite } from "./places.ts";
 import { runAfterHolds } from "./run-after-holds.ts";
-import { admitted, clientGone, isCalm, ownWritesSettled } from "./run-here.ts";
+import {
+  runWhenAdmitted,
+  connectionClosedError,
+  canSkipAdmission,
+  localWritesSettled,
+} from "./run-here.ts";
 import { Watches } from "./watches.ts";
 
 type Done = void | Promise<void>;
 export type CrossShardHandler = (
-  parts: Parts,
+  parts: RoutingContext,
   command: CountedCommand,
   reply: ReplyWriter,
 ) => Promise<void>;
 
 interface RoutingState {
-  readonly parts: Parts;
+  readonly parts: RoutingContext;
   readonly watches: Watches;
 }
 
@@ -35,9 +40,9 @@ export class CommandExecutor {
   /** The routing state, or undefined before its first use and after reset(). */
   existingState: RoutingState | undefined;
   readonly #client: RespClient;
-  readonly #host: PartsHost;
+  readonly #host: RoutingHost;
 
-  constructor(client: RespClient, host: PartsHost) {
+  constructor(client: RespClient, host: RoutingHost) {
     this.#client = client;
     this.#host = host;
   }
@@ -45,7 +50,7 @@ export class CommandExecutor {
   /** The routing state, which is created on first use. */
   get state(): RoutingState {
     if (this.existingState !== undefined) return this.existingState;
-    const parts = new Parts(this.#client, this.#host);
+    const parts = new RoutingContext(this.#client, this.#host);
     return (this.existingState = { parts, watches: new Watches(parts) });
   }
 
@@ -61,17 +66,17 @@ export class CommandExecutor {
   async waitUnlessReset(wait: Promise<unknown>): Promise<void> {
     const before = this.existingState;
     await wait;
-    if (this.existingState !== before) throw clientGone();
+    if (this.existingState !== before) throw connectionClosedError();
   }
 
   /** Runs a command on this process's shard, once its keys are unlocked. */
   runLocally(command: CountedCommand, reply: ReplyWriter): Done {
     const client = this.#client;
     const { parts } = this.state;
-    if (isCalm(parts, command)) return runAfterHolds(client, command, reply);
+    if (canSkipAdmission(parts, command)) return runAfterHolds(client, command, reply);
     const before = this.existingState;
-    const done = admitted(parts, command, () => {
-      if (this.existingState !== before) throw clientGone();
+    const done = runWhenAdmitted(parts, command, () => {
+      if (this.existingState !== before) throw connectionClosedError();
       return runAfterHolds(client, command, reply);
     });
     if (done === undefined || command.spec.flags.includes("blocking")) return done;
@@ -106,7 +111,7 @@ export class CommandExecutor {
   withStableMap(work: () => Done): Promise<void> {
     const before = this.existingState;
     return this.#host.shards.routes.pass(async () => {
-      if (this.existingState !== before) throw clientGone();
+      if (this.existingState !== before) throw connectionClosedError();
       return work();
     });
   }
@@ -120,7 +125,7 @@ export class CommandExecutor {
     const endTracking = client.tracking?.willRun([command]);
     const mayWrite = isWrite(command) || command.spec.name === "exec";
     const run = async (): Promise<void> => {
-      const earlier = mayWrite ? ownWritesSettled(client) : undefined;
+      const earlier = mayWrite ? localWritesSettled(client) : undefined;
       // Always await, because an asynchronous command must not write before earlier replies are
       // flushed.
       await (earlier && this.waitUnlessReset(earlier));
@@ -140,7 +145,7 @@ export class CommandExecutor {
     } catch (error) {
       if (!isOutcomeUnknown(error)) throw error;
       if (!mayWrite || this.existingState?.parts.coordinator.isOpen === true)
-        throw new ReplyError(processEnded);
+        throw new ReplyError(processEndedMessage);
       this.#client.connection.destroy();
       throw error;
     }

@@ -3,22 +3,22 @@ import { Fifo } from "../../../base/fifo.ts";
 import type { PendingWrites } from "../../../shard/batch.ts";
 
 /** A sequence of consecutive commands that were forwarded to another shard. */
-export interface Forwarded {
+export interface ForwardedCommands {
   /** The number of replies that have not arrived. */
   readonly left: number;
 }
 
-interface Follower {
+interface OrderedCallback {
   /** The log record that contains the client's earlier writes on the local shard. */
   readonly record: PendingWrites | undefined;
   readonly run: () => void;
 }
 
 export class CommandOrder {
-  readonly #entries = new Fifo<Forwarded | Follower>();
+  readonly #entries = new Fifo<ForwardedCommands | OrderedCallback>();
   #awaited: PendingWrites | undefined;
 
-  add(entry: Forwarded | Follower): void {
+  add(entry: ForwardedCommands | OrderedCallback): void {
     this.#entries.push(entry);
   }
 

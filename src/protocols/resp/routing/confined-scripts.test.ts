@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { commandTable } from "../commands.ts";
-import { isConfined } from "./confined-scripts.ts";
+import { usesOnlyDeclaredKeys } from "./confined-scripts.ts";
 
-test("isConfined() accepts scripts that pass KEYS to commands with one key", () => {
+test("usesOnlyDeclaredKeys() accepts scripts that pass KEYS to commands with one key", () => {
   const cases = [
     ["if redis.call('get', KEYS[1]) == ARGV[1] then return redis.call('del', KEYS[1]) end", true],
     ["local key = KEYS[1]\nlocal n = redis.call('incr', key) redis.call('time')", true],
@@ -18,5 +18,6 @@ test("isConfined() accepts scripts that pass KEYS to commands with one key", () 
     ["local key = KEYS[1] local function f(key) redis.call('get', key) end", false],
     ["KEYS[1] = 'x' redis.call('get', KEYS[1])", false],
   ] as const;
-  for (const [source, is] of cases) assert.equal(isConfined(source, commandTable), is, source);
+  for (const [source, is] of cases)
+    assert.equal(usesOnlyDeclaredKeys(source, commandTable), is, source);
 });

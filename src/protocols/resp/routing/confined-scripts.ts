@@ -8,7 +8,7 @@ import { orUndefined } from "../../../base/or-undefined.ts";
 import type { Script } from "../../../engine/scripts/script.ts";
 import type { CommandLookup, RespClient, SentCommand } from "../command.ts";
 import { keyAt } from "../commands/arguments.ts";
-import { isPublish, placeOf } from "./places.ts";
+import { isPublish, routeOfCommand } from "./places.ts";
 
 const declared = String.raw`KEYS\[[\w +*-]{1,40}\]`;
 const commandCall = new RegExp(
@@ -28,7 +28,10 @@ const indirect = /\bredis\b(?!\.\w)|\.p?call\b|\bKEYS\[[^\]]{0,40}\]\s*=(?!=)|in
 
 const known = new WeakMap<Script, boolean>();
 
-export function mayUseOtherKeys({ server, session }: RespClient, command: SentCommand): boolean {
+export function mayUseUndeclaredKeys(
+  { server, session }: RespClient,
+  command: SentCommand,
+): boolean {
   const { spec, args } = command;
   if (spec.group !== "scripting") return false;
   const { scripts } = server.engine;
@@ -36,10 +39,10 @@ export function mayUseOtherKeys({ server, session }: RespClient, command: SentCo
     ? orUndefined(() => scripts.find(session, keyAt(args, 0).toLowerCase()))
     : orUndefined(() => scripts.compile(session, keyAt(args, 0)));
   if (script === undefined) return true;
-  return !getOrCreate(known, script, () => isConfined(script.source, server.table));
+  return !getOrCreate(known, script, () => usesOnlyDeclaredKeys(script.source, server.table));
 }
 
-export function isConfined(source: string, table: CommandLookup): boolean {
+export function usesOnlyDeclaredKeys(source: string, table: CommandLookup): boolean {
   if (indirect.test(source.replaceAll(commandCall, " "))) return false;
   const variables = new Set(Array.from(source.matchAll(keyVariable), ([, a, b]) => a ?? b));
   for (const [names] of source.replaceAll(keyVariable, ";").matchAll(binding)) {
@@ -50,7 +53,7 @@ export function isConfined(source: string, table: CommandLookup): boolean {
     if (spec === undefined || spec.readsOtherKeys !== undefined) return false;
     // A published message must follow the client's earlier writes on all shards.
     if (isPublish(spec)) return false;
-    const place = placeOf({ spec, args: [] });
+    const place = routeOfCommand({ spec, args: [] });
     if (place === "here") return spec.subcommands === undefined;
     const hasOneKey = next === ")" || (spec.keys?.last === 1 && spec.findKeys === undefined);
     return place === "keys" && hasOneKey && (first.startsWith("KEYS[") || variables.has(first));

@@ -19,27 +19,27 @@ import { topicNameOf } from "../../../sharding/topics/topic-change.ts";
 import type { TopicChange } from "../../../sharding/topics/topic-change.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { parseAck, parseNack, parsePostpone } from "../commands/consumers.ts";
-import type { Answer } from "../commands/consumers.ts";
+import type { SettleRequest } from "../commands/consumers.ts";
 import {
   parseCancel,
   parsePublish,
   parseReschedule,
-  sizeOf,
+  estimateEventBytes,
   writeReceipt,
 } from "../commands/events.ts";
 import { errorText } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
-import type { Parts } from "./parts.ts";
-import { replyOf } from "./run-here.ts";
+import type { RoutingContext } from "./parts.ts";
+import { captureReply } from "./run-here.ts";
 
 export class DeferredCommand {
-  readonly #parts: Parts;
+  readonly #parts: RoutingContext;
   readonly #changes: RoutedChanges;
   readonly #own: readonly TopicChange[];
   readonly #bytes: number;
 
   /** Parses the command, and throws the same errors as its handler. */
-  constructor(parts: Parts, command: SentCommand, found = parts.found) {
+  constructor(parts: RoutingContext, command: SentCommand, found = parts.found) {
     const { client, coordinator, shards } = (this.#parts = parts);
     if (coordinator.failure !== undefined) throw coordinator.failure;
     const parsed = parse(client, command);
@@ -52,7 +52,7 @@ export class DeferredCommand {
       const avoidsMeta = parts.changesTree && change.kind !== "settle";
       return { ...change, ...about, ...audited, avoidsMeta };
     });
-    this.#bytes = sizeOf(command.args) / parsed.length;
+    this.#bytes = estimateEventBytes(command.args) / parsed.length;
     this.#changes = shards.topics.changesOf(coordinator, found);
   }
 
@@ -80,7 +80,7 @@ export class DeferredCommand {
     const added = this.#add();
     const { server, version } = this.#parts.client;
     if (added !== undefined) added.wantsResult = true;
-    return () => replyOf({ server, version }, (reply) => this.#write(reply, added)) as Buffer;
+    return () => captureReply({ server, version }, (reply) => this.#write(reply, added)) as Buffer;
   }
 
   async foresee(reply: ReplyWriter): Promise<void> {
@@ -131,7 +131,7 @@ export class DeferredCommand {
 }
 
 function parse(client: RespClient, { spec, args }: SentCommand) {
-  const settle = ({ ids, outcome }: Answer) => {
+  const settle = ({ ids, outcome }: SettleRequest) => {
     return ids.map((deliveryId) => ({ kind: "settle", deliveryId, outcome }) as const);
   };
   switch (spec.name) {

@@ -7,13 +7,13 @@ import type { KeyListSlice } from "../../../sharding/transactions/key-operations
 import { LockPlan, sliceAcrossShards } from "../../../sharding/keys/several-keys.ts";
 import { keyTypes } from "../../../models/keys/header.ts";
 import type { RespClient, SentCommand } from "../command.ts";
-import { isWanted, scanRequest } from "../commands/scan.ts";
+import { matchesScanOptions, parseScanRequest } from "../commands/scan.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { errorOfReply } from "../transaction-failure.ts";
 import { mergeInfo } from "./merge-info.ts";
-import type { Parts } from "./parts.ts";
-import { isWrite, nameOf } from "./places.ts";
-import { bytesIn, firstError, itemsIn, numberIn } from "./read-reply.ts";
+import type { RoutingContext } from "./parts.ts";
+import { isWrite, fullCommandName } from "./places.ts";
+import { replyBytes, firstError, replyElements, replyNumber } from "./read-reply.ts";
 
 interface Merging {
   readonly replies: readonly Buffer[];
@@ -28,7 +28,7 @@ const zero = Buffer.from(":0\r\n");
 const first: Merge = (reply, { replies }) => reply.raw(replies[0] as Buffer);
 
 const sum: Merge = (reply, { replies }) => {
-  reply.integer(replies.reduce((total, each) => total + numberIn(each), 0));
+  reply.integer(replies.reduce((total, each) => total + replyNumber(each), 0));
 };
 
 /** The merge function of each command. Unlisted commands use the first reply. */
@@ -38,30 +38,30 @@ const merges: Readonly<Record<string, Merge>> = {
   "client|unblock": sum,
   "slowlog|len": sum,
   "client|kill": (reply, merging) => (merging.args.length === 2 ? first : sum)(reply, merging),
-  "client|list": (reply, { replies }) => reply.verbatim(replies.map(bytesIn).join("")),
+  "client|list": (reply, { replies }) => reply.verbatim(replies.map(replyBytes).join("")),
   info: (reply, { replies }) =>
-    reply.verbatim(mergeInfo(replies.map((each) => String(bytesIn(each))))),
+    reply.verbatim(mergeInfo(replies.map((each) => String(replyBytes(each))))),
   "memory|stats": (reply, { replies }) => {
-    const all = replies.map(itemsIn);
+    const all = replies.map(replyElements);
     const [names = []] = all;
     reply.map(names.length / 2);
     for (let at = 0; at < names.length; at += 2) {
       reply.raw(names[at] as Buffer);
-      reply.integer(all.reduce((total, items) => total + numberIn(items[at + 1] ?? zero), 0));
+      reply.integer(all.reduce((total, items) => total + replyNumber(items[at + 1] ?? zero), 0));
     }
   },
   keys: (reply, { replies }) => {
-    const keys = replies.flatMap(itemsIn).map((item) => bytesIn(item).toString("latin1"));
+    const keys = replies.flatMap(replyElements).map((item) => replyBytes(item).toString("latin1"));
     reply.binaries(keys.sort());
   },
   randomkey: (reply, { replies, client }) => {
-    const found = replies.filter((each) => numberIn(each) >= 0);
+    const found = replies.filter((each) => replyNumber(each) >= 0);
     const { random } = client.session.keys().watcher;
     reply.raw(found[random.below(Math.max(1, found.length))] ?? (replies[0] as Buffer));
   },
   "slowlog|get": (reply, { replies, args }) => {
-    const timeOf = (entry: Buffer): number => numberIn(itemsIn(entry)[1] as Buffer);
-    const all = replies.flatMap(itemsIn).sort((a, b) => timeOf(b) - timeOf(a));
+    const timeOf = (entry: Buffer): number => replyNumber(replyElements(entry)[1] as Buffer);
+    const all = replies.flatMap(replyElements).sort((a, b) => timeOf(b) - timeOf(a));
     const count = Number(String(args[1] ?? 10));
     const shown = count < 0 ? all : all.slice(0, count);
     reply.array(shown.length);
@@ -70,8 +70,8 @@ const merges: Readonly<Record<string, Merge>> = {
 };
 
 /** Runs a command that covers the whole keyspace, such as DBSIZE, on all shards that have keys. */
-export async function onKeyspace(
-  parts: Parts,
+export async function runOnAllShards(
+  parts: RoutingContext,
   command: SentCommand,
   reply: ReplyWriter,
 ): Promise<void> {
@@ -98,13 +98,13 @@ export async function onKeyspace(
 /**
  * Runs a command in every process. Processes that are down are skipped, as they have no clients.
  */
-export async function inAllProcesses(
-  parts: Parts,
+export async function runInAllProcesses(
+  parts: RoutingContext,
   command: SentCommand,
   reply: ReplyWriter,
 ): Promise<void> {
   const { links, client } = parts;
-  const name = nameOf(command);
+  const name = fullCommandName(command);
   if (name === "config|set") return configure(parts, command, reply);
   const asked = [links.own, ...links.others].map((shard) => parts.part(shard, command));
   const all = (await Promise.allSettled(asked)).flatMap((each) => {
@@ -117,7 +117,11 @@ export async function inAllProcesses(
 }
 
 /** Runs CONFIG SET everywhere. The meta shard validates the values, and alone stores a password. */
-async function configure(parts: Parts, command: SentCommand, reply: ReplyWriter): Promise<void> {
+async function configure(
+  parts: RoutingContext,
+  command: SentCommand,
+  reply: ReplyWriter,
+): Promise<void> {
   await parts.links.whenUp(META_SHARD);
   throwIfError([await parts.part(META_SHARD, command)]);
   const words = command.args.slice(1).map(String);
@@ -129,13 +133,17 @@ async function configure(parts: Parts, command: SentCommand, reply: ReplyWriter)
   reply.ok();
 }
 
-async function scan(parts: Parts, args: readonly Buffer[], reply: ReplyWriter): Promise<void> {
+async function scan(
+  parts: RoutingContext,
+  args: readonly Buffer[],
+  reply: ReplyWriter,
+): Promise<void> {
   const {
     coordinator,
     client: { session },
     shared,
   } = parts;
-  const { cursor, options } = scanRequest(args);
+  const { cursor, options } = parseScanRequest(args);
   const { namespace } = session;
   const of = session.keys().space.headers;
   const prefix = globPrefix(options.match ?? "");
@@ -147,7 +155,8 @@ async function scan(parts: Parts, args: readonly Buffer[], reply: ReplyWriter): 
       from,
       limit,
     });
-    for (const { key, type } of keys) if (isWanted(options, key, keyTypes[type])) found.push(key);
+    for (const { key, type } of keys)
+      if (matchesScanOptions(options, key, keyTypes[type])) found.push(key);
     limit -= Math.max(1, keys.length);
     from = next;
   }

@@ -8,42 +8,47 @@ import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts
 import type { Transaction } from "../../../shard/transaction.ts";
 import { accessDenial } from "../access.ts";
 import type { RespClient, SentCommand } from "../command.ts";
-import type { Parts } from "./parts.ts";
-import { nameOf, placeOf } from "./places.ts";
-import { replyOf } from "./run-here.ts";
+import type { RoutingContext } from "./parts.ts";
+import { fullCommandName, routeOfCommand } from "./places.ts";
+import { captureReply } from "./run-here.ts";
 import { changesEvents } from "./topic-places.ts";
 
 /**
  * The predicted state, after a command, of the current namespace and of any requested namespace.
  */
-export type Foreseen = readonly [current: AssumedNamespace, ...asked: AssumedNamespace[]];
+export type PredictedNamespaces = readonly [
+  current: AssumedNamespace,
+  ...asked: AssumedNamespace[],
+];
 
-export function changesTree(command: SentCommand): boolean {
-  return /^namespace\|(?:create|move|remove)$/.test(nameOf(command));
+export function changesNamespaceTree(command: SentCommand): boolean {
+  return /^namespace\|(?:create|move|remove)$/.test(fullCommandName(command));
 }
 
-export function isUse(command: SentCommand): boolean {
-  return nameOf(command) === "namespace|use" || command.spec.name === "select";
+export function switchesNamespace(command: SentCommand): boolean {
+  return fullCommandName(command) === "namespace|use" || command.spec.name === "select";
 }
 
 /**
  * Predicts the namespaces after each tree change and each later namespace switch, by queue index.
  */
-export function foreseeNamespaces(
-  { client, coordinator }: Parts,
+export function predictNamespaces(
+  { client, coordinator }: RoutingContext,
   commands: readonly SentCommand[],
-): ReadonlyMap<number, Foreseen> {
-  const foreseen = new Map<number, Foreseen>();
-  const first = commands.findIndex(changesTree);
+): ReadonlyMap<number, PredictedNamespaces> {
+  const foreseen = new Map<number, PredictedNamespaces>();
+  const first = commands.findIndex(changesNamespaceTree);
   const isAffected = (each: SentCommand) => {
-    return isUse(each) || changesEvents(each) || /^(?:key|map)/.test(placeOf(each));
+    return (
+      switchesNamespace(each) || changesEvents(each) || /^(?:key|map)/.test(routeOfCommand(each))
+    );
   };
   if (first < 0 || !commands.slice(first).some(isAffected)) return foreseen;
   const { session } = client;
   const { namespaceName } = session;
   coordinator.tryOut((tx) => {
     for (const [at, command] of commands.entries()) {
-      if (!isUse(command) && !changesTree(command)) continue;
+      if (!switchesNamespace(command) && !changesNamespaceTree(command)) continue;
       session.within(tx, () => tryCommand(client, command));
       if (at >= first)
         foreseen.set(at, [assumedNamespaceIn(tx, session.namespaceName), ...asked(tx, command)]);
@@ -56,7 +61,7 @@ export function foreseeNamespaces(
 function tryCommand(client: RespClient, { spec, args }: SentCommand): void {
   if (accessDenial(client, spec, args) !== undefined) return;
   try {
-    void replyOf(client, (reply) => spec.handler(client, args, reply));
+    void captureReply(client, (reply) => spec.handler(client, args, reply));
   } catch {
     // The command changed nothing. It reports its error when it really runs.
   }
@@ -64,7 +69,7 @@ function tryCommand(client: RespClient, { spec, args }: SentCommand): void {
 
 function asked(tx: Transaction, command: SentCommand): AssumedNamespace[] {
   try {
-    return nameOf(command) === "namespace|use"
+    return fullCommandName(command) === "namespace|use"
       ? [assumedNamespaceIn(tx, String(command.args[1]))]
       : [];
   } catch {

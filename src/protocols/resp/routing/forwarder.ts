@@ -5,10 +5,10 @@
 import { shardDownError } from "../../../cluster/links.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { Shards } from "../../../sharding/shards.ts";
-import type { ExpectedReplies, RespClient, SentCommand } from "../command.ts";
+import type { ReplyPlaceholder, RespClient, SentCommand } from "../command.ts";
 import { CommandOrder } from "./command-order.ts";
 import type { BatchKind } from "./guest.ts";
-import type { RemoteGuest, Sending, Waiter } from "./remote-guest.ts";
+import type { SessionProxy, CommandBatchOptions, ReplyWaiter } from "./remote-guest.ts";
 import { reasonProcessDown } from "../../../sharding/links/own-shard.ts";
 
 /** The limits on the number and size of in-flight commands. Beyond them, the next command waits. */
@@ -17,7 +17,7 @@ const BYTES_MAX = 4 * 1024 * 1024;
 
 export interface ForwarderHost {
   readonly shards: Shards;
-  remoteOf(client: RespClient, number: number, shard: number): RemoteGuest;
+  remoteOf(client: RespClient, number: number, shard: number): SessionProxy;
   /** Unregisters the proxied sessions of the coordinator with this number. */
   forget(number: number): void;
 }
@@ -28,8 +28,8 @@ export class Forwarder {
   context = 0;
   readonly #client: RespClient;
   readonly #host: ForwarderHost;
-  readonly #remotes: (RemoteGuest | undefined)[] = [];
-  #sending: Sending = { kind: "commands", mapVersion: -1, context: -1 };
+  readonly #remotes: (SessionProxy | undefined)[] = [];
+  #sending: CommandBatchOptions = { kind: "commands", mapVersion: -1, context: -1 };
   #count = 0;
   #bytes = 0;
   /** The shard of all in-flight commands, or undefined if they went to several shards. */
@@ -116,7 +116,7 @@ export class Forwarder {
    * Returns the client's proxied session on a shard. A new object means that the old session was
    * lost.
    */
-  guestOn(shard: number): RemoteGuest {
+  guestOn(shard: number): SessionProxy {
     const known = this.#remotes[shard];
     if (known !== undefined && !known.isLost) return known;
     if (this.#host.shards.links.to(shard) === undefined) throw shardDownError(shard);
@@ -134,7 +134,7 @@ export class Forwarder {
   forward(shard: number, command: SentCommand, isWrite: boolean): void {
     const guest = this.guestOn(shard);
     const last = this.#run?.guest === guest ? this.#run : undefined;
-    const expected = this.#client.connection.expect?.(last?.expected) as ExpectedReplies;
+    const expected = this.#client.connection.expect?.(last?.expected) as ReplyPlaceholder;
     const run = expected === last?.expected ? last : this.#newRun(guest, expected);
     run.left++;
     // Writes in an open transaction are rolled back if the shard is lost, so their outcome is
@@ -143,24 +143,24 @@ export class Forwarder {
     this.#onlyShard = this.#count === 0 || this.#onlyShard === shard ? shard : undefined;
     this.#count++;
     for (const arg of command.args) this.#bytes += arg.length;
-    guest.send(command, this.#how("commands"));
+    guest.send(command, this.#batchOptions("commands"));
   }
 
   /** Sends a command and resolves with its reply. Rejects if the reply is lost. */
   ask(shard: number, command: Omit<SentCommand, "spec">, kind: BatchKind): Promise<Buffer> {
     this.#run = undefined;
-    return this.guestOn(shard).ask(command, this.#how(kind));
+    return this.guestOn(shard).ask(command, this.#batchOptions(kind));
   }
 
   /** Like ask(), for one of the commands of an EXEC over several shards. */
   askInExec(shard: number, command: SentCommand): Promise<Buffer> {
     this.#run = undefined;
-    return this.guestOn(shard).ask(command, this.#how("commands", true));
+    return this.guestOn(shard).ask(command, this.#batchOptions("commands", true));
   }
 
   /** Queues a command on a shard for the following EXEC. */
   queue(shard: number, command: Omit<SentCommand, "spec">): void {
-    this.guestOn(shard).send(command, this.#how("queued"));
+    this.guestOn(shard).send(command, this.#batchOptions("queued"));
   }
 
   /**
@@ -178,7 +178,7 @@ export class Forwarder {
     else void idle.then(close);
   }
 
-  #how(kind: BatchKind, isInExec = false): Sending {
+  #batchOptions(kind: BatchKind, isInExec = false): CommandBatchOptions {
     const { version: mapVersion } = this.coordinator.map;
     const { context } = this;
     const transaction = this.coordinator.transactionId;
@@ -188,7 +188,7 @@ export class Forwarder {
     return (this.#sending = { kind, mapVersion, context, transaction, isInExec });
   }
 
-  #newRun(guest: RemoteGuest, expected: ExpectedReplies): Run {
+  #newRun(guest: SessionProxy, expected: ReplyPlaceholder): Run {
     const { routes } = this.#host.shards;
     const run = new Run(guest, expected, this.#answered);
     routes.enter();
@@ -218,21 +218,21 @@ export class Forwarder {
 }
 
 /** A sequence of consecutive commands that were forwarded to the same shard. */
-class Run implements Waiter {
+class Run implements ReplyWaiter {
   left = 0;
   mayHaveRun = false;
-  readonly guest: RemoteGuest;
-  readonly expected: ExpectedReplies;
-  readonly #tell: (run: Run, count: number, isLost: boolean) => void;
+  readonly guest: SessionProxy;
+  readonly expected: ReplyPlaceholder;
+  readonly #onReplies: (run: Run, count: number, isLost: boolean) => void;
 
   constructor(
-    guest: RemoteGuest,
-    expected: ExpectedReplies,
+    guest: SessionProxy,
+    expected: ReplyPlaceholder,
     callback: (run: Run, count: number, isLost: boolean) => void,
   ) {
     this.guest = guest;
     this.expected = expected;
-    this.#tell = callback;
+    this.#onReplies = callback;
   }
 
   get isHeld(): boolean {
@@ -241,13 +241,13 @@ class Run implements Waiter {
 
   take(bytes: Buffer, count: number): void {
     this.expected.fill(bytes, count);
-    this.#tell(this, count, false);
+    this.#onReplies(this, count, false);
   }
 
   lost(): void {
     const count = this.left;
     this.left = 0;
-    this.#tell(this, count, true);
+    this.#onReplies(this, count, true);
     this.expected.fill(Buffer.concat(Array.from({ length: count }, () => lostReply)), count);
   }
 }
@@ -255,5 +255,5 @@ class Run implements Waiter {
 /**
  * The error for a command that was lost with its shard's process, and certainly changed nothing.
  */
-export const processEnded = `TRYAGAIN Nothing was done, send it again: ${reasonProcessDown}`;
-const lostReply = Buffer.from(`-${processEnded}\r\n`);
+export const processEndedMessage = `TRYAGAIN Nothing was done, send it again: ${reasonProcessDown}`;
+const lostReply = Buffer.from(`-${processEndedMessage}\r\n`);

@@ -11,18 +11,18 @@ import { Fifo } from "../../../base/fifo.ts";
 import type { ScriptCall } from "../../../engine/scripts/scripts.ts";
 import type { Branch } from "../../../sharding/transactions/branch.ts";
 import type { SlotRoutes } from "../../../sharding/placement/routes.ts";
-import type { WaitEnd } from "../../clients.ts";
+import type { UnblockReason } from "../../clients.ts";
 import { ConnectedClient } from "../client.ts";
-import { needsRoom } from "../command-writes.ts";
+import { needsWriteCapacity } from "../command-writes.ts";
 import type {
   ClientConnection,
   CommandRouter,
   CommandSpec,
   CountedCommand,
-  Message,
-  NamedConsumption,
+  OutgoingPubSubMessage,
+  NamespacedConsumedTopic,
   RespClient,
-  WholeScript,
+  SingleShardScript,
 } from "../command.ts";
 import { dispatch } from "../dispatch.ts";
 import { transactionRole } from "../in-transaction.ts";
@@ -32,22 +32,22 @@ import { errorText } from "../reply-error.ts";
 import { ReplyWriter } from "../reply-writer.ts";
 import type { ReplySlab } from "../reply-writer.ts";
 import type { ListeningServer } from "../resp-server.ts";
-import { noteTime, TIMED_EVERY } from "../run-command.ts";
-import { withSecondWord } from "../subcommands.ts";
-import { endIfFailed } from "../transaction-failure.ts";
+import { recordCommandDuration, TIMING_SAMPLE_INTERVAL } from "../run-command.ts";
+import { resolveSubcommand } from "../subcommands.ts";
+import { abortOnFatalError } from "../transaction-failure.ts";
 import { runAfterHolds } from "./run-after-holds.ts";
 import {
-  admitted,
-  clientGone,
-  contextOf,
-  enterContext,
+  runWhenAdmitted,
+  connectionClosedError,
+  clientContextOf,
+  applyClientContext,
   errorReply,
-  isCalm,
-  ownWritesSettled,
+  canSkipAdmission,
+  localWritesSettled,
   runAtCommit,
 } from "./run-here.ts";
-import type { ClientContext, Here } from "./run-here.ts";
-import { fetchTopics } from "./topic-places.ts";
+import type { ClientContext, LocalShardSession } from "./run-here.ts";
+import { moveTopicsToMetaShard } from "./topic-places.ts";
 
 const WINDOW_BYTES = 2 * 1024 * 1024;
 const batchLimits = { ...requestLimits, queryBytes: Number.POSITIVE_INFINITY };
@@ -62,7 +62,7 @@ const batchLimits = { ...requestLimits, queryBytes: Number.POSITIVE_INFINITY };
  */
 export type BatchKind = "commands" | "parts" | "queued" | "commit";
 
-export interface GuestIdentity {
+export interface ProxiedClientIdentity {
   readonly id: number;
   readonly remoteAddress: string;
   readonly localAddress: string;
@@ -73,44 +73,44 @@ export interface GuestIdentity {
 /**
  * A batch of forwarded commands. `context` is present only if it changed since the previous batch.
  */
-export type Batch = readonly [
+export type CommandBatch = readonly [
   kind: BatchKind,
   mapVersion: number,
   commands: Buffer,
-  context?: (ClientContext & GuestIdentity & { readonly isTracking: boolean }) | undefined,
+  context?: (ClientContext & ProxiedClientIdentity & { readonly isTracking: boolean }) | undefined,
   transaction?: string | undefined,
   isInExec?: boolean,
 ];
 
 /** The messages that a proxied session sends to its client's process. */
-export interface GuestOutput {
+export interface ProxiedSessionOutput {
   /** Sends consecutive replies. `ends` holds the end offset of each reply. */
   replies(bytes: Buffer, ends: readonly number[]): void;
   push(bytes: Buffer): void;
-  publish(message: Message): void;
-  consumes(all: readonly NamedConsumption[]): void;
+  publish(message: OutgoingPubSubMessage): void;
+  consumes(all: readonly NamespacedConsumedTopic[]): void;
   /** Closes the client's connection: the outcome of a write is unknown. */
   abort(): void;
 }
 
-export interface GuestParts {
+export interface ProxiedSessionParts {
   readonly server: ListeningServer;
   readonly routes: SlotRoutes;
   readonly branch: Branch;
   readonly slab: ReplySlab;
-  readonly output: GuestOutput;
+  readonly output: ProxiedSessionOutput;
   readonly waits: CommandRouter["waits"];
   readonly shards: NonNullable<CommandRouter["shards"]>;
   readonly routerFor: (client: RespClient) => CommandRouter;
 }
 
-export class Guest implements ClientConnection, Here {
+export class ProxiedSession implements ClientConnection, LocalShardSession {
   readonly client: ConnectedClient;
   readonly branch: Branch;
   version = 0;
-  readonly #parts: GuestParts;
+  readonly #parts: ProxiedSessionParts;
   readonly #relaysMessages: boolean;
-  readonly #batches = new Fifo<Batch>();
+  readonly #batches = new Fifo<CommandBatch>();
   readonly #parser = new RequestParser(batchLimits);
   readonly #reply: ReplyWriter;
   #kind: BatchKind = "commands";
@@ -124,19 +124,19 @@ export class Guest implements ClientConnection, Here {
   /** The tail of the chain of sends, while any of them is waiting for durability. */
   #sending: Promise<void> | undefined;
   #pushes: Buffer[] = [];
-  readonly #curious: ((isSent: boolean) => void)[] = [];
+  readonly #sentCallbacks: ((isSent: boolean) => void)[] = [];
   /**
    * A second client that coordinates cross-shard scripts. The main client cannot, because its
    * session is a branch of the other process's transactions.
    */
-  #deputy: ConnectedClient | undefined;
+  #scriptClient: ConnectedClient | undefined;
   #untimed = 0;
   #unreadBytes = 0;
   #isWorking = false;
   #isWaiting = false;
-  #isGone = false;
+  #isClosed = false;
 
-  constructor(parts: GuestParts, identity: GuestIdentity) {
+  constructor(parts: ProxiedSessionParts, identity: ProxiedClientIdentity) {
     const { server, branch, output } = parts;
     this.#parts = parts;
     this.#relaysMessages = identity.relaysMessages === true;
@@ -149,22 +149,22 @@ export class Guest implements ClientConnection, Here {
       connection: this,
       connectedAt: server.clock.now(),
       encoder: server.encoder,
-      consumes: new ToldSet((all) => output.consumes(all)),
+      consumes: new ObservedSet((all) => output.consumes(all)),
     });
     this.client.router = {
       waits: parts.waits,
       shards: parts.shards,
-      spreadScript: (call, whole) => this.#spreadScript(call, whole),
+      spreadScript: (call, whole) => this.#runCrossShardScript(call, whole),
       run: (command, reply) => {
-        if (this.#isGone) return undefined;
-        if (isCalm(this, command)) return this.#run(command, reply);
-        return admitted(this, command, () => this.#run(command, reply));
+        if (this.#isClosed) return undefined;
+        if (canSkipAdmission(this, command)) return this.#run(command, reply);
+        return runWhenAdmitted(this, command, () => this.#run(command, reply));
       },
     };
   }
 
   #run(command: CountedCommand, reply: ReplyWriter): void | Promise<void> {
-    if (this.#isGone) return undefined;
+    if (this.#isClosed) return undefined;
     this.#checkTransaction(command);
     return runAfterHolds(this.client, command, reply);
   }
@@ -174,7 +174,7 @@ export class Guest implements ClientConnection, Here {
     this.branch.checkTransaction(this.#transaction);
   }
 
-  take(batch: Batch): void {
+  take(batch: CommandBatch): void {
     this.#batches.push(batch);
     this.#work();
   }
@@ -185,19 +185,19 @@ export class Guest implements ClientConnection, Here {
     this.#work();
   }
 
-  cancel(why: WaitEnd): void {
+  cancel(why: UnblockReason): void {
     if (this.client.cancelWait !== undefined) this.client.cancelWait(why);
     // A command that has just arrived may not have started to block yet.
     else this.#parts.server.clock.soon(() => this.client.cancelWait?.(why));
   }
 
   destroy(): void {
-    this.#isGone = true;
+    this.#isClosed = true;
     this.client.reset();
     this.client.session.close();
-    this.#deputy?.reset();
+    this.#scriptClient?.reset();
     this.#parts.output.abort();
-    for (const callback of this.#curious.splice(0)) callback(false);
+    for (const callback of this.#sentCallbacks.splice(0)) callback(false);
   }
 
   closeSoon(): void {}
@@ -215,42 +215,45 @@ export class Guest implements ClientConnection, Here {
     if (!this.#isWorking) this.#sendPushes();
   }
 
-  relayMessage(message: Message): boolean {
-    if (!this.#relaysMessages || this.#isGone) return false;
+  relayMessage(message: OutgoingPubSubMessage): boolean {
+    if (!this.#relaysMessages || this.#isClosed) return false;
     this.#parts.output.publish(message);
     return true;
   }
 
   whenSent(callback: (isSent: boolean) => void): void {
-    if (this.#isGone) callback(false);
-    else this.#curious.push(callback);
+    if (this.#isClosed) callback(false);
+    else this.#sentCallbacks.push(callback);
   }
 
   sent(): void {
-    for (const callback of this.#curious.splice(0)) callback(true);
+    for (const callback of this.#sentCallbacks.splice(0)) callback(true);
   }
 
-  async #spreadScript(call: ScriptCall, whole: WholeScript | undefined): Promise<Buffer> {
-    await ownWritesSettled(this.client);
-    if (this.#isGone) throw clientGone();
+  async #runCrossShardScript(
+    call: ScriptCall,
+    whole: SingleShardScript | undefined,
+  ): Promise<Buffer> {
+    await localWritesSettled(this.client);
+    if (this.#isClosed) throw connectionClosedError();
     const { server, routerFor } = this.#parts;
     const { id, remoteAddress, localAddress, connectedAt } = this.client;
     const about = { id, remoteAddress, localAddress, connectedAt, encoder: server.encoder };
-    const deputy = (this.#deputy ??= new ConnectedClient(server, {
+    const deputy = (this.#scriptClient ??= new ConnectedClient(server, {
       ...about,
       session: server.engine.openSession(),
       connection: this,
     }));
-    enterContext(deputy, contextOf(this.client));
+    applyClientContext(deputy, clientContextOf(this.client));
     return (deputy.router ??= routerFor(deputy)).spreadScript(call, whole);
   }
 
   #work(): void {
     if (this.#isWorking) return;
     this.#isWorking = true;
-    while (!this.#isWaiting && !this.#isGone) {
+    while (!this.#isWaiting && !this.#isClosed) {
       if (this.#unreadBytes + this.#reply.length > WINDOW_BYTES) break;
-      if (this.#parser.next()) this.#do();
+      if (this.#parser.next()) this.#runNext();
       else if (!this.#nextBatch()) break;
     }
     this.#isWorking = false;
@@ -267,7 +270,7 @@ export class Guest implements ClientConnection, Here {
     this.version = version;
     this.#parser.push(commands);
     if (context !== undefined) {
-      enterContext(this.client, context);
+      applyClientContext(this.client, context);
       this.#reply.version = context.version;
       // Writes that are already in flight cause no invalidation, so the client must see them now.
       if (context.isTracking) this.client.session.seeNewest();
@@ -277,7 +280,7 @@ export class Guest implements ClientConnection, Here {
     return true;
   }
 
-  #do(): void {
+  #runNext(): void {
     const { name, args } = this.#parser;
     const { client } = this;
     const { table, clients } = this.#parts.server;
@@ -286,12 +289,17 @@ export class Guest implements ClientConnection, Here {
       this.#knownName = name;
     }
     const spec = must(this.#known);
-    const isWrite = needsRoom({ spec, args });
+    const isWrite = needsWriteCapacity({ spec, args });
     const room = isWrite && this.#kind !== "queued" ? client.session.room() : undefined;
     if (this.#kind === "commands" && room === undefined) {
       return this.#answer(this.#dispatch({ name, spec, args, counts: client.counts }));
     }
-    const command = { name, spec, args, counts: clients.stats.of(withSecondWord(spec, args).name) };
+    const command = {
+      name,
+      spec,
+      args,
+      counts: clients.stats.of(resolveSubcommand(spec, args).name),
+    };
     if (this.#kind === "queued") {
       if (client.queue instanceof MultiQueue) client.queue.add(command);
       else client.queue = new MultiQueue();
@@ -306,13 +314,13 @@ export class Guest implements ClientConnection, Here {
     const { client } = this;
     const { clock, clients } = this.#parts.server;
     const { flags } = command.spec;
-    const isSampled = this.#untimed++ % TIMED_EVERY === 0 || clients.timesAll;
+    const isSampled = this.#untimed++ % TIMING_SAMPLE_INTERVAL === 0 || clients.timesAll;
     const isTimed = isSampled || !flags.includes("fast");
     const since = isTimed && !flags.includes("blocking") ? clock.monotonic() : undefined;
     const done = dispatch(client, command, this.#reply);
     if (command.spec.name === "exec") return this.#endQueue(done);
     if (since === undefined) return done;
-    const note = (): void => noteTime(client, command, clock.monotonic() - since);
+    const note = (): void => recordCommandDuration(client, command, clock.monotonic() - since);
     return done === undefined ? note() : done.then(note);
   }
 
@@ -328,7 +336,7 @@ export class Guest implements ClientConnection, Here {
     let before = reply.length;
     const { transaction } = this.client.session;
     const fail = (error: unknown): void => {
-      endIfFailed(transaction, error);
+      abortOnFatalError(transaction, error);
       reply.rewind(before);
       reply.error(errorText(error));
     };
@@ -336,13 +344,13 @@ export class Guest implements ClientConnection, Here {
       if (this.#kind === "commit") {
         this.branch.checkTransaction(this.#transaction);
         runAtCommit(this, command);
-        return fetchTopics(this.client, [command])?.then(() => reply.ok()) ?? reply.ok();
+        return moveTopicsToMetaShard(this.client, [command])?.then(() => reply.ok()) ?? reply.ok();
       }
       const run = (): void | Promise<void> => {
         this.#checkTransaction(command);
         return command.spec.handler(this.client, command.args, reply);
       };
-      const done = admitted(this, command, run);
+      const done = runWhenAdmitted(this, command, run);
       // Earlier replies have been flushed by the time the promise rejects.
       before = 0;
       return done?.catch(fail);
@@ -422,23 +430,23 @@ export class Guest implements ClientConnection, Here {
  * A set of consumed topics that reports every change to the client's process. That process lists
  * the topics, and disconnects the client if its user loses permission.
  */
-class ToldSet extends Set<NamedConsumption> {
-  readonly #tell: (all: readonly NamedConsumption[]) => void;
+class ObservedSet extends Set<NamespacedConsumedTopic> {
+  readonly #onChange: (all: readonly NamespacedConsumedTopic[]) => void;
 
-  constructor(callback: (all: readonly NamedConsumption[]) => void) {
+  constructor(callback: (all: readonly NamespacedConsumedTopic[]) => void) {
     super();
-    this.#tell = callback;
+    this.#onChange = callback;
   }
 
-  override add(item: NamedConsumption): this {
+  override add(item: NamespacedConsumedTopic): this {
     super.add(item);
-    this.#tell([...this]);
+    this.#onChange([...this]);
     return this;
   }
 
-  override delete(item: NamedConsumption): boolean {
+  override delete(item: NamespacedConsumedTopic): boolean {
     const wasThere = super.delete(item);
-    this.#tell([...this]);
+    this.#onChange([...this]);
     return wasThere;
   }
 }

@@ -1,6 +1,6 @@
 /** Decides which commands must delay their key notifications. See notification-holds.ts. */
 import type { CommandGroup, SentCommand } from "../command.ts";
-import type { Parts } from "./parts.ts";
+import type { RoutingContext } from "./parts.ts";
 import { isWrite, keyNames } from "./places.ts";
 import { hasNamespace } from "./run-here.ts";
 
@@ -10,7 +10,11 @@ const neverAwaited: ReadonlySet<CommandGroup> = new Set(["string", "hash", "set"
 const creating: ReadonlySet<string> = new Set("copy move rename renamenx restore sort".split(" "));
 
 /** Delays wake-ups and notifications for the keys of a write that may overtake an earlier write. */
-export function holdIfOvertaking(parts: Parts, shard: number, command: SentCommand): void {
+export function holdNotificationsIfOvertaking(
+  parts: RoutingContext,
+  shard: number,
+  command: SentCommand,
+): void {
   const { client, coordinator, forwarder, shards } = parts;
   const { group, name } = command.spec;
   const mayWake = group === "generic" ? creating.has(name) : !neverAwaited.has(group);

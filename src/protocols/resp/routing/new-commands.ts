@@ -11,7 +11,7 @@ const newNames = new Set(
 );
 
 /** Throws during a rolling upgrade if an older node may not know the command. */
-export function checkKnownToAll(links: Links, { spec, name }: SentCommand): void {
+export function checkAllNodesSupport(links: Links, { spec, name }: SentCommand): void {
   const isNew = newGroups.has(spec.group) || newNames.has(spec.name);
   if ((!isNew && spec.alias === undefined) || links.olderNode === undefined) return;
   const sent = String(name).toUpperCase();

@@ -11,19 +11,19 @@ import { ConnectedClient } from "../client.ts";
 import type {
   ClientConnection,
   CountedCommand,
-  OldReads,
+  RespStaleReads,
   RespClient,
   SentCommand,
 } from "../command.ts";
-import { notInCopy } from "../relay.ts";
+import { replicaCannotAnswerError } from "../relay.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { ListeningServer } from "../resp-server.ts";
 import type { RespServerOptions } from "../resp-server.ts";
 import { runCommand } from "../run-command.ts";
-import { isWrite, keyArguments, placeOf } from "./places.ts";
+import { isWrite, keyArguments, routeOfCommand } from "./places.ts";
 import { firstError } from "./read-reply.ts";
-import { contextOf, enterContext, errorReply, replyOf } from "./run-here.ts";
+import { clientContextOf, applyClientContext, errorReply, captureReply } from "./run-here.ts";
 import type { ClientContext } from "./run-here.ts";
 
 /** A stub connection. The read commands that run on a replica never use it. */
@@ -40,7 +40,7 @@ interface Calls {
   read(version: number, context: ClientContext, name: Buffer, args: readonly Buffer[]): Buffer;
 }
 
-export class CopyReads implements OldReads {
+export class RespReplicaReads implements RespStaleReads {
   readonly #copies: NodeReplicas;
   readonly #refresh: () => void;
   readonly #service: LinkService<Calls>;
@@ -63,7 +63,7 @@ export class CopyReads implements OldReads {
     const answer = (name: Buffer, args: readonly Buffer[]): Buffer => {
       try {
         const { handler } = must(table.find(name));
-        return replyOf(reader, (reply) => handler(reader, args, reply)) as Buffer;
+        return captureReply(reader, (reply) => handler(reader, args, reply)) as Buffer;
       } catch (error) {
         return errorReply(error);
       }
@@ -71,7 +71,7 @@ export class CopyReads implements OldReads {
     this.#service = copies.links.offer<Calls>("copied commands", {
       read: (...[, version, context, name, args]) => {
         refresh();
-        enterContext(reader, context);
+        applyClientContext(reader, context);
         return copies.keys.readOwn(reader.session, version, () => answer(name, args));
       },
     });
@@ -97,9 +97,12 @@ export class CopyReads implements OldReads {
     }
     const { version } = this.#copies.keys.map;
     const { name, args } = command;
-    return this.#service.call(shard, "read", version, contextOf(client), name, args).then(
+    return this.#service.call(shard, "read", version, clientContextOf(client), name, args).then(
       (bytes) => runCommand(client, { ...command, run: () => passOn(bytes, reply) }, reply),
-      () => (router === undefined ? Promise.reject(notInCopy) : router.run(command, reply)),
+      () =>
+        router === undefined
+          ? Promise.reject(replicaCannotAnswerError)
+          : router.run(command, reply),
     );
   }
 
@@ -112,7 +115,7 @@ export class CopyReads implements OldReads {
     const isRead = flags.includes("readonly") && !flags.includes("blocking");
     // Scripts and the patterns of SORT_RO may use any key.
     if (group === "scripting" || command.spec.name === "sort_ro") return undefined;
-    if (!isRead || (group !== "zmap" && placeOf(command) !== "keys")) return undefined;
+    if (!isRead || (group !== "zmap" && routeOfCommand(command) !== "keys")) return undefined;
     this.#refresh();
     const { map } = keys;
     if (map.isMoving || map.shards.length === 1) return undefined;

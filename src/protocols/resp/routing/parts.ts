@@ -6,22 +6,22 @@ import type { DiscoveredLocks } from "../../../sharding/keys/found-locks.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { Shards } from "../../../sharding/shards.ts";
 import type { RespClient, SentCommand } from "../command.ts";
-import { endIfFailed } from "../transaction-failure.ts";
+import { abortOnFatalError } from "../transaction-failure.ts";
 import { Forwarder } from "./forwarder.ts";
 import type { ForwarderHost } from "./forwarder.ts";
 import { keyArguments } from "./places.ts";
-import { admitted, errorReply, replyOf } from "./run-here.ts";
-import type { Here } from "./run-here.ts";
+import { runWhenAdmitted, errorReply, captureReply } from "./run-here.ts";
+import type { LocalShardSession } from "./run-here.ts";
 import type { SharedClients } from "./shared-clients.ts";
 
 /** The placeholder shard number of a command whose keys are on several shards. */
-export const SEVERAL = -1;
+export const MULTIPLE_SHARDS = -1;
 
-export interface PartsHost extends ForwarderHost {
+export interface RoutingHost extends ForwarderHost {
   readonly shared: SharedClients;
 }
 
-export class Parts implements Here {
+export class RoutingContext implements LocalShardSession {
   readonly client: RespClient;
   readonly shards: Shards;
   readonly links: Links;
@@ -33,7 +33,7 @@ export class Parts implements Here {
   /** Whether the running EXEC creates, moves or removes namespaces. */
   changesTree = false;
 
-  constructor(client: RespClient, host: PartsHost) {
+  constructor(client: RespClient, host: RoutingHost) {
     this.client = client;
     this.shards = host.shards;
     this.links = host.shards.links;
@@ -42,7 +42,7 @@ export class Parts implements Here {
     this.coordinator = this.forwarder.coordinator;
   }
 
-  get branch(): Here["branch"] {
+  get branch(): LocalShardSession["branch"] {
     return this.coordinator.branch;
   }
 
@@ -50,22 +50,22 @@ export class Parts implements Here {
     return this.coordinator.map.version;
   }
 
-  /** Returns the shard that owns all keys of a command, or `SEVERAL`. */
+  /** Returns the shard that owns all keys of a command, or `MULTIPLE_SHARDS`. */
   ownerOf(command: SentCommand): number {
     const { map } = this.coordinator;
     const {
       spec: { keys, findKeys },
       args,
     } = command;
-    if (command.spec.readsOtherKeys?.(args) === true) return SEVERAL;
+    if (command.spec.readsOtherKeys?.(args) === true) return MULTIPLE_SHARDS;
     const isFirstOnly = keys?.first === 1 && keys.last === 1 && findKeys === undefined;
     if (isFirstOnly) return map.ownerOf(keySlot(args[0] as Buffer));
     // A script may need locks or shards that only the transaction's coordinator can add.
-    if (command.spec.group === "scripting" && this.coordinator.isOpen) return SEVERAL;
+    if (command.spec.group === "scripting" && this.coordinator.isOpen) return MULTIPLE_SHARDS;
     let owner: number | undefined;
     for (const key of keyArguments(command)) {
       const own = map.ownerOf(keySlot(key));
-      if (owner !== undefined && own !== owner) return SEVERAL;
+      if (owner !== undefined && own !== owner) return MULTIPLE_SHARDS;
       owner = own;
     }
     // A script without keys runs on the meta shard, where it can use events and documents.
@@ -91,11 +91,13 @@ export class Parts implements Here {
     const { client } = this;
     const { transaction } = client.session;
     try {
-      return await replyOf(client, (reply) => {
-        return admitted(this, command, () => command.spec.handler(client, command.args, reply));
+      return await captureReply(client, (reply) => {
+        return runWhenAdmitted(this, command, () =>
+          command.spec.handler(client, command.args, reply),
+        );
       });
     } catch (error) {
-      endIfFailed(transaction, error);
+      abortOnFatalError(transaction, error);
       return errorReply(error);
     }
   }

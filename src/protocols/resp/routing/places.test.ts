@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../../base/assert.ts";
 import { commandTable } from "../commands.ts";
-import { placeOf } from "./places.ts";
+import { routeOfCommand } from "./places.ts";
 
 function place(text: string): string {
   const [name = Buffer.alloc(0), ...args] = text.split(" ").map((word) => Buffer.from(word));
-  return placeOf({ spec: must(commandTable.find(name)), args });
+  return routeOfCommand({ spec: must(commandTable.find(name)), args });
 }
 
-test("placeOf() uses the group, the command and the subcommand", () => {
+test("routeOfCommand() uses the group, the command and the subcommand", () => {
   const places = {
     keys: ["GET k", "OBJECT ENCODING k", "MEMORY USAGE k"],
     keyspace: ["SCAN 0", "FLUSHALL"],
@@ -26,7 +26,7 @@ test("placeOf() uses the group, the command and the subcommand", () => {
 
 test("every command that is routed by key declares its keys", () => {
   for (const spec of commandTable.all) {
-    if (placeOf({ spec, args: [] }) !== "keys") continue;
+    if (routeOfCommand({ spec, args: [] }) !== "keys") continue;
     assert.ok(spec.findKeys ?? spec.keys?.first, spec.name);
   }
 });

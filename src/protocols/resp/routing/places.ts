@@ -12,15 +12,15 @@
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { MapEntryKeys } from "../../../sharding/transactions/lock-names.ts";
-import { keysOf } from "../command-keys.ts";
+import { commandKeys } from "../command-keys.ts";
 import type { CommandGroup, CommandSpec, SentCommand } from "../command.ts";
 import { mayWrite } from "../command-writes.ts";
-import { isWord, keyAt } from "../commands/arguments.ts";
-import { findSubcommand, withSecondWord } from "../subcommands.ts";
+import { isKeyword, keyAt } from "../commands/arguments.ts";
+import { findSubcommand, resolveSubcommand } from "../subcommands.ts";
 
-export type Place = "keys" | "keyspace" | "map" | "meta" | "all" | "shared" | "here";
+export type CommandRoute = "keys" | "keyspace" | "map" | "meta" | "all" | "shared" | "here";
 
-const ofGroups: Readonly<Record<CommandGroup, Place>> = {
+const routesByGroup: Readonly<Record<CommandGroup, CommandRoute>> = {
   string: "keys",
   hash: "keys",
   list: "keys",
@@ -43,7 +43,7 @@ const ofGroups: Readonly<Record<CommandGroup, Place>> = {
 };
 
 /** The commands whose route differs from that of their group. */
-const names: Readonly<Record<Place, string>> = {
+const names: Readonly<Record<CommandRoute, string>> = {
   keys: "memory|usage",
   keyspace: "dbsize flushall flushdb keys randomkey scan swapdb",
   map: "getreadversion",
@@ -58,8 +58,8 @@ const names: Readonly<Record<Place, string>> = {
     acl|cat acl|genpass acl|whoami namespace|current namespace|use object|help wait`,
 };
 
-const named: ReadonlyMap<string, Place> = new Map(
-  (Object.keys(names) as Place[]).flatMap((place) => {
+const named: ReadonlyMap<string, CommandRoute> = new Map(
+  (Object.keys(names) as CommandRoute[]).flatMap((place) => {
     return names[place]
       .trim()
       .split(/\s+/)
@@ -67,26 +67,28 @@ const named: ReadonlyMap<string, Place> = new Map(
   }),
 );
 
-const known = new WeakMap<CommandSpec, Place>();
+const known = new WeakMap<CommandSpec, CommandRoute>();
 
-export function placeOf({ spec, args }: Omit<SentCommand, "name">): Place {
+export function routeOfCommand({ spec, args }: Omit<SentCommand, "name">): CommandRoute {
   let place = known.get(spec);
   if (place === undefined) {
-    place = named.get(spec.name.toLowerCase()) ?? ofGroups[spec.group];
+    place = named.get(spec.name.toLowerCase()) ?? routesByGroup[spec.group];
     known.set(spec, place);
   }
-  return spec.subcommands === undefined ? place : (named.get(nameOf({ spec, args })) ?? place);
+  return spec.subcommands === undefined
+    ? place
+    : (named.get(fullCommandName({ spec, args })) ?? place);
 }
 
 /** Returns the lower-case name of a command, including any subcommand, such as config|get. */
-export function nameOf({ spec, args: [second] }: Omit<SentCommand, "name">): string {
+export function fullCommandName({ spec, args: [second] }: Omit<SentCommand, "name">): string {
   const word = spec.subcommands && second && findSubcommand(spec, second)?.name;
   return word === undefined ? spec.name.toLowerCase() : `${spec.name.toLowerCase()}|${word}`;
 }
 
 /** Returns the key arguments of WATCH or of a command that is routed by key. */
 export function keyArguments({ spec, args }: Omit<SentCommand, "name">): readonly Buffer[] {
-  return keysOf(withSecondWord(spec, args), args);
+  return commandKeys(resolveSubcommand(spec, args), args);
 }
 
 export function keyNames(command: SentCommand): Key[] {
@@ -97,9 +99,9 @@ export function keyNames(command: SentCommand): Key[] {
  * Returns the ordered map entries that a command uses. A versionstamped write uses all entries,
  * because its stamp must not overtake that of a prepared transaction.
  */
-export function entriesOf({ spec, args }: SentCommand): MapEntryKeys {
+export function mapEntriesOf({ spec, args }: SentCommand): MapEntryKeys {
   if (spec.keys === undefined || spec.name === "ZGETKEY") return "all";
-  const isStamped = spec.name === "ZMUTATE" && isWord(args[2], "SET_VERSIONSTAMPED_VALUE");
+  const isStamped = spec.name === "ZMUTATE" && isKeyword(args[2], "SET_VERSIONSTAMPED_VALUE");
   return isStamped ? "all" : [keyAt(args, 0)];
 }
 

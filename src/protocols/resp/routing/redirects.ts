@@ -2,12 +2,12 @@
 import { keySlot } from "../../../base/crc16.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import type { RespClient, SentCommand } from "../command.ts";
-import { address } from "../known-nodes.ts";
+import { localEndpoint } from "../known-nodes.ts";
 import { ReplyError } from "../reply-error.ts";
-import { keyArguments, placeOf } from "./places.ts";
+import { keyArguments, routeOfCommand } from "./places.ts";
 
 /** Whether the client sends each command to the shard of its keys. */
-export function routesItself({ server, attributes }: RespClient): boolean {
+export function usesClientSideRouting({ server, attributes }: RespClient): boolean {
   return server.redirects && attributes.routing !== "server";
 }
 
@@ -16,7 +16,7 @@ export function checkSlots(client: RespClient, commands: readonly SentCommand[])
   const { routing } = client.server;
   let slot = -1;
   for (const command of commands) {
-    if (placeOf(command) !== "keys" && command.spec.name !== "watch") continue;
+    if (routeOfCommand(command) !== "keys" && command.spec.name !== "watch") continue;
     for (const key of keyArguments(command)) {
       const own = keySlot(key);
       if (slot >= 0 && own !== slot) {
@@ -31,8 +31,8 @@ export function checkSlots(client: RespClient, commands: readonly SentCommand[])
   const place = routing.portOf(owner);
   // If the owner has no known port, the command is forwarded instead of redirected.
   if (owner === links.own || place === undefined) return;
-  const word = isPassing(routes.map, slot, links.own) ? "ASK" : "MOVED";
-  throw new ReplyError(`${word} ${slot} ${place.host ?? address(client).host}:${place.port}`);
+  const word = isMigratingAway(routes.map, slot, links.own) ? "ASK" : "MOVED";
+  throw new ReplyError(`${word} ${slot} ${place.host ?? localEndpoint(client).host}:${place.port}`);
 }
 
 /**
@@ -40,7 +40,7 @@ export function checkSlots(client: RespClient, commands: readonly SentCommand[])
  * ASK only to nodes that they know, so this is false for a target that is receiving its first
  * slots.
  */
-function isPassing(map: SlotMap, slot: number, own: number): boolean {
+function isMigratingAway(map: SlotMap, slot: number, own: number): boolean {
   if (map.sourceOf(slot) !== own) return false;
   return map.ranges.some(([, , owner, source = owner]) => source === map.ownerOf(slot));
 }

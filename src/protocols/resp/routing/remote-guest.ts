@@ -4,22 +4,27 @@
  */
 import { Fifo } from "../../../base/fifo.ts";
 import { lostResponseError } from "../../../cluster/link.ts";
-import type { WaitEnd } from "../../clients.ts";
-import type { Message, NamedConsumption, RespClient, SentCommand } from "../command.ts";
+import type { UnblockReason } from "../../clients.ts";
+import type {
+  OutgoingPubSubMessage,
+  NamespacedConsumedTopic,
+  RespClient,
+  SentCommand,
+} from "../command.ts";
 import { sendMessage } from "../messages.ts";
 import { ReplyWriter } from "../reply-writer.ts";
 import type { ReplySlab } from "../reply-writer.ts";
-import type { Batch, BatchKind, GuestOutput } from "./guest.ts";
-import { contextOf } from "./run-here.ts";
+import type { CommandBatch, BatchKind, ProxiedSessionOutput } from "./guest.ts";
+import { clientContextOf } from "./run-here.ts";
 
 /** Replies are acknowledged to the shard in portions of at least this size. */
 const READ_BYTES_MIN = 128 * 1024;
 /** Replies are not acknowledged while the client's socket buffers more than this many bytes. */
 const SOCKET_BYTES_MAX = 1024 * 1024;
-const LOOK_AGAIN_MS = 5;
+const POLL_MS = 5;
 
 /** The receiver of the replies to a sequence of consecutive commands. */
-export interface Waiter {
+export interface ReplyWaiter {
   /** The number of replies that have not arrived yet. */
   left: number;
   /** Whether the received replies are waiting behind earlier replies in the connection's output. */
@@ -30,14 +35,14 @@ export interface Waiter {
 }
 
 /** The messages that the client's process sends to a proxied session. */
-export interface GuestInput {
-  take(batch: Batch): void;
+export interface ProxiedSessionInput {
+  take(batch: CommandBatch): void;
   read(bytes: number): void;
-  cancel(why: WaitEnd): void;
+  cancel(why: UnblockReason): void;
   sent(): void;
 }
 
-export interface Sending {
+export interface CommandBatchOptions {
   readonly kind: BatchKind;
   readonly mapVersion: number;
   /** A version number that changes whenever the client's context may have changed. */
@@ -47,31 +52,31 @@ export interface Sending {
   readonly isInExec?: boolean;
 }
 
-export class RemoteGuest implements GuestOutput {
+export class SessionProxy implements ProxiedSessionOutput {
   /**
    * Whether the shard pushes to the client, which must then be disconnected if the link is lost.
    */
   isSubscribed = false;
   isLost = false;
   readonly #client: RespClient;
-  readonly #input: GuestInput;
+  readonly #input: ProxiedSessionInput;
   readonly #commands: ReplyWriter;
-  readonly #waiters = new Fifo<Waiter>();
+  readonly #waiters = new Fifo<ReplyWaiter>();
   /** The metadata of the batch that is being collected. */
-  #batch: { readonly sending: Sending; readonly context: Batch[3] } | undefined;
+  #batch: { readonly sending: CommandBatchOptions; readonly context: CommandBatch[3] } | undefined;
   #context = -1;
-  #lastServed: Waiter | undefined;
+  #lastServed: ReplyWaiter | undefined;
   #unreadBytes = 0;
-  #isLooking = false;
+  #isPolling = false;
 
-  constructor(client: RespClient, input: GuestInput, slab: ReplySlab) {
+  constructor(client: RespClient, input: ProxiedSessionInput, slab: ReplySlab) {
     this.#client = client;
     this.#input = input;
     this.#commands = new ReplyWriter(slab);
   }
 
   /** Adds a command to the batch. Its reply goes to the most recently added waiter. */
-  send({ name, args }: Omit<SentCommand, "spec">, sending: Sending): void {
+  send({ name, args }: Omit<SentCommand, "spec">, sending: CommandBatchOptions): void {
     const batch = this.#batch;
     if (batch?.sending !== sending) {
       this.#flush();
@@ -86,19 +91,19 @@ export class RemoteGuest implements GuestOutput {
     for (const arg of args) commands.bulk(arg);
   }
 
-  expect(waiter: Waiter): void {
+  expect(waiter: ReplyWaiter): void {
     this.#waiters.push(waiter);
   }
 
   /** Sends a command and resolves with its reply. Rejects if the reply is lost. */
-  ask(command: Omit<SentCommand, "spec">, sending: Sending): Promise<Buffer> {
+  ask(command: Omit<SentCommand, "spec">, sending: CommandBatchOptions): Promise<Buffer> {
     this.send(command, sending);
     return new Promise((take, reject) => {
       this.expect({ left: 1, isHeld: false, take, lost: () => reject(lostResponseError()) });
     });
   }
 
-  cancel(why: WaitEnd): void {
+  cancel(why: UnblockReason): void {
     this.#flush();
     this.#input.cancel(why);
   }
@@ -129,11 +134,11 @@ export class RemoteGuest implements GuestOutput {
     this.#arrived(bytes.length);
   }
 
-  publish(message: Message): void {
+  publish(message: OutgoingPubSubMessage): void {
     sendMessage(this.#client, message);
   }
 
-  consumes(all: readonly NamedConsumption[]): void {
+  consumes(all: readonly NamespacedConsumedTopic[]): void {
     const { consumes } = this.#client;
     consumes.clear();
     for (const each of all) consumes.add(each);
@@ -165,28 +170,28 @@ export class RemoteGuest implements GuestOutput {
     this.#input.take([kind, mapVersion, commands, batch.context, transaction, isInExec]);
   };
 
-  #describe(): Batch[3] {
+  #describe(): CommandBatch[3] {
     const { id, remoteAddress, localAddress, tracking } = this.#client;
     const isTracking = tracking !== undefined;
     const identity = { id, remoteAddress, localAddress, relaysMessages: true };
-    return { ...contextOf(this.#client), ...identity, isTracking };
+    return { ...clientContextOf(this.#client), ...identity, isTracking };
   }
 
   #arrived(bytes: number): void {
     this.#unreadBytes += bytes;
-    if (this.#unreadBytes >= READ_BYTES_MIN && !this.#isLooking) this.#tellRead();
+    if (this.#unreadBytes >= READ_BYTES_MIN && !this.#isPolling) this.#acknowledgeReplies();
   }
 
   /**
    * Acknowledges the received replies, or polls until they can be sent. Only earlier replies can
    * hold them back, so the session whose reply is due next never waits for another session.
    */
-  #tellRead(): void {
+  #acknowledgeReplies(): void {
     const { connection, server } = this.#client;
     const socketBytes = connection.socketBytes ?? 0;
-    this.#isLooking = this.#lastServed?.isHeld === true || socketBytes > SOCKET_BYTES_MAX;
+    this.#isPolling = this.#lastServed?.isHeld === true || socketBytes > SOCKET_BYTES_MAX;
     if (this.isLost) return;
-    if (this.#isLooking) server.clock.after(LOOK_AGAIN_MS, () => this.#tellRead());
+    if (this.#isPolling) server.clock.after(POLL_MS, () => this.#acknowledgeReplies());
     else {
       this.#input.read(this.#unreadBytes);
       this.#unreadBytes = 0;

@@ -12,17 +12,17 @@ import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { withFinally } from "./command-executor.ts";
 import type { CommandExecutor, CrossShardHandler } from "./command-executor.ts";
-import { processEnded } from "./forwarder.ts";
-import { checkSlots, routesItself } from "./redirects.ts";
-import { clientGone } from "./run-here.ts";
-import { OnOtherShard, onOtherShard } from "./script-places.ts";
-import { SpreadExec } from "./spread-exec.ts";
+import { processEndedMessage } from "./forwarder.ts";
+import { checkSlots, usesClientSideRouting } from "./redirects.ts";
+import { connectionClosedError } from "./run-here.ts";
+import { OtherShardError, otherShardMessage } from "./script-places.ts";
+import { CrossShardExec } from "./spread-exec.ts";
 
 type Done = void | Promise<void>;
 
 interface ExecAttempt {
   /** The plan for the first attempt, if the caller has already made it. */
-  readonly first: SpreadExec | undefined;
+  readonly first: CrossShardExec | undefined;
   readonly commands: readonly CountedCommand[];
 }
 
@@ -30,7 +30,7 @@ interface ExecAttempt {
 const EXEC_TRIES_MAX = 100;
 const multi = { name: Buffer.from("multi"), args: [] };
 const exec = { name: Buffer.from("exec"), args: [] };
-const otherShardReply = Buffer.from(`-${onOtherShard}\r\n`);
+const otherShardReply = Buffer.from(`-${otherShardMessage}\r\n`);
 
 /** Runs the EXEC `command` for a valid queue, and then clears the queue and the watches. */
 export function routeExec(
@@ -40,7 +40,7 @@ export function routeExec(
 ): Done {
   const { parts, watches } = executor.state;
   const { client } = parts;
-  const attempt = new SpreadExec(parts, queue.commands);
+  const attempt = new CrossShardExec(parts, queue.commands);
   watches.addTo(attempt.plan);
   const [shard = parts.links.own, other] = attempt.plan.shards;
   // An EXEC that is undone because it needs other shards has lost its watches.
@@ -58,10 +58,10 @@ export function routeExec(
     if (watches.areLost) return reply.nullArray();
     return executor.withStableMap(() => executor.runCrossShard(command, reply, run));
   };
-  const inSteps = (first?: SpreadExec) =>
+  const inSteps = (first?: CrossShardExec) =>
     execInSteps(executor, { first, commands: queue.commands }, reply);
   return withFinally(end, () => {
-    if (routesItself(client)) checkSlots(client, queue.commands);
+    if (usesClientSideRouting(client)) checkSlots(client, queue.commands);
     if (isSingleShard && shard === parts.links.own && !attempt.needsSteps) {
       return withCrossShardFallback(
         () => executor.runLocally(command, reply),
@@ -86,11 +86,11 @@ async function execInSteps(
   reply: ReplyWriter,
 ): Promise<void> {
   const before = executor.existingState;
-  if (before === undefined) throw clientGone();
+  if (before === undefined) throw connectionClosedError();
   const { parts, watches } = before;
   const found = new DiscoveredLocks();
   const ownsTransaction = !parts.coordinator.isOpen;
-  for (let attempt = first ?? new SpreadExec(parts, commands), tries = 1; ; tries++) {
+  for (let attempt = first ?? new CrossShardExec(parts, commands), tries = 1; ; tries++) {
     try {
       parts.found = found;
       return await attempt.run(reply, watches);
@@ -104,7 +104,7 @@ async function execInSteps(
       parts.found = undefined;
     }
     if (watches.areLost) return reply.nullArray();
-    attempt = new SpreadExec(parts, commands);
+    attempt = new CrossShardExec(parts, commands);
     watches.addTo(found.addTo(attempt.plan));
     parts.client.tracking?.willRun(commands, attempt.namespaceIds)();
   }
@@ -121,7 +121,7 @@ async function execOn(
     watches,
   } = executor.state;
   await links.whenUp(shard);
-  if (watches.areLost) throw new ReplyError(processEnded);
+  if (watches.areLost) throw new ReplyError(processEndedMessage);
   for (const each of [multi, ...commands]) forwarder.queue(shard, each);
   return forwarder.ask(shard, exec, "commands");
 }
@@ -129,7 +129,7 @@ async function execOn(
 /** Calls `instead` if `run` was undone because it needs other shards. */
 function withCrossShardFallback(run: () => Done, instead: () => Done): Done {
   const recover = (error: unknown): Done => {
-    if (error instanceof OnOtherShard) return instead();
+    if (error instanceof OtherShardError) return instead();
     throw error;
   };
   try {

@@ -18,36 +18,36 @@ import type {
   CountedCommand,
   RespClient,
   SentCommand,
-  WholeScript,
+  SingleShardScript,
 } from "../command.ts";
 import { transactionRole } from "../in-transaction.ts";
 import { MultiQueue } from "../multi-queue.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
-import { BucketPlaces, chooseCursorHome } from "./bucket-places.ts";
+import { BucketRouter, initCursorHomeShard } from "./bucket-places.ts";
 import { CommandExecutor, withFinally } from "./command-executor.ts";
 import type { CrossShardHandler } from "./command-executor.ts";
-import { mayUseOtherKeys } from "./confined-scripts.ts";
+import { mayUseUndeclaredKeys } from "./confined-scripts.ts";
 import { DeferredCommand } from "./deferred-command.ts";
-import { inAllProcesses, onKeyspace } from "./fan-out.ts";
-import { holdIfOvertaking } from "./hold-if-overtaking.ts";
-import { checkKnownToAll } from "./new-commands.ts";
-import { SEVERAL } from "./parts.ts";
-import type { PartsHost } from "./parts.ts";
-import { isPublish, isWrite, nameOf, placeOf } from "./places.ts";
-import type { Place } from "./places.ts";
-import { checkSlots, routesItself } from "./redirects.ts";
+import { runInAllProcesses, runOnAllShards } from "./fan-out.ts";
+import { holdNotificationsIfOvertaking } from "./hold-if-overtaking.ts";
+import { checkAllNodesSupport } from "./new-commands.ts";
+import { MULTIPLE_SHARDS } from "./parts.ts";
+import type { RoutingHost } from "./parts.ts";
+import { isPublish, isWrite, fullCommandName, routeOfCommand } from "./places.ts";
+import type { CommandRoute } from "./places.ts";
+import { checkSlots, usesClientSideRouting } from "./redirects.ts";
 import { routeExec } from "./route-exec.ts";
-import { ownWritesSettled } from "./run-here.ts";
-import { runSplit } from "./split-commands.ts";
-import { runBlocking } from "./spread-blocking.ts";
-import { sendScript, spreadScript } from "./spread-script.ts";
-import { consumesHere, isDeferred, shardOfTopic } from "./topic-places.ts";
-import { slotAskedFor } from "../commands/cluster.ts";
+import { localWritesSettled } from "./run-here.ts";
+import { runCrossShardCommand } from "./split-commands.ts";
+import { runCrossShardBlocking } from "./spread-blocking.ts";
+import { sendScript, runCrossShardScript } from "./spread-script.ts";
+import { isLocalConsumerCommand, isDeferredToCommit, shardOfTopic } from "./topic-places.ts";
+import { slotArgument } from "../commands/cluster.ts";
 
-export type RouterHost = PartsHost;
+export type RouterHost = RoutingHost;
 
-type DataRoute = Place | "topic" | "bucket" | "cursor";
+type DataRoute = CommandRoute | "topic" | "bucket" | "cursor";
 type Done = void | Promise<void>;
 
 /**
@@ -61,7 +61,7 @@ export class Router implements CommandRouter {
   readonly #host: RouterHost;
   readonly #executor: CommandExecutor;
   #lastRoute: DataRoute = "keys";
-  #buckets: BucketPlaces | undefined;
+  #buckets: BucketRouter | undefined;
   /** The version of the topic locations with which the in-flight commands were routed. */
   #topicsVersion = 0;
   /** Whether an in-flight script may use undeclared keys. */
@@ -85,7 +85,7 @@ export class Router implements CommandRouter {
     return this.#host.shards.waits;
   }
 
-  async spreadScript(call: ScriptCall, whole?: WholeScript): Promise<Buffer> {
+  async spreadScript(call: ScriptCall, whole?: SingleShardScript): Promise<Buffer> {
     const { parts } = this.#executor.state;
     const { routes } = this.#host.shards;
     // Do not wait for a slot map change: the script is already routed, so the change may wait for
@@ -93,9 +93,9 @@ export class Router implements CommandRouter {
     routes.enter();
     try {
       await this.#executor.waitUnlessReset(
-        Promise.all([parts.forwarder.idle(), ownWritesSettled(this.#client)]),
+        Promise.all([parts.forwarder.idle(), localWritesSettled(this.#client)]),
       );
-      const done = whole ? sendScript(parts, call, whole) : spreadScript(parts, call);
+      const done = whole ? sendScript(parts, call, whole) : runCrossShardScript(parts, call);
       return await this.#executor.closeIfOutcomeUnknown(done, !call.isReadOnly);
     } finally {
       routes.leave();
@@ -104,24 +104,24 @@ export class Router implements CommandRouter {
 
   /** Checks a command as MULTI queues it, so that redirects are sent immediately, as in Redis. */
   checkQueued(command: SentCommand): void {
-    checkKnownToAll(this.#host.shards.links, command);
-    if (routesItself(this.#client)) checkSlots(this.#client, [command]);
+    checkAllNodesSupport(this.#host.shards.links, command);
+    if (usesClientSideRouting(this.#client)) checkSlots(this.#client, [command]);
   }
 
   run(command: CountedCommand, reply: ReplyWriter): Done {
     const { behind, routes, links } = this.#host.shards;
     if (behind !== undefined && !neverRefused.has(command.spec.name)) throw behind;
-    checkKnownToAll(links, command);
+    checkAllNodesSupport(links, command);
     if (command.spec.group === "event") return this.#onEvents(command, reply);
     if (command.spec.group === "document") return this.#onDocuments(command, reply);
     if (isPublish(command.spec) && this.#executor.existingState?.parts.forwarder.isFull !== true) {
       return runCommand(this.#client, command, reply);
     }
-    const route = placeOf(command);
+    const route = routeOfCommand(command);
     const isOfData = route === "keys" || route === "map" || route === "meta";
     const ready =
       this.#waitForRoute(route) ??
-      (this.#leavesLocalShard(route, command) ? ownWritesSettled(this.#client) : undefined) ??
+      (this.#leavesLocalShard(route, command) ? localWritesSettled(this.#client) : undefined) ??
       (isOfData ? routes.held : undefined);
     if (ready !== undefined) return this.#retryAfter(ready, command, reply);
     if (route === "keys") return this.#onKeys(command, reply);
@@ -133,9 +133,9 @@ export class Router implements CommandRouter {
     if (route === "keyspace") return this.#onKeyspace(command, reply);
     if (route === "here") return this.#onConnection(command, reply);
     if (route === "shared") return this.#shared(command, reply);
-    const isOwn = command.spec.name === "info" && routesItself(this.#client);
+    const isOwn = command.spec.name === "info" && usesClientSideRouting(this.#client);
     if (isOwn) return runCommand(this.#client, command, reply);
-    return this.#executor.runCrossShard(command, reply, inAllProcesses);
+    return this.#executor.runCrossShard(command, reply, runInAllProcesses);
   }
 
   deferMessage(bytes: number, send: () => void): boolean {
@@ -161,14 +161,14 @@ export class Router implements CommandRouter {
     const idle = forwarder?.idle();
     if (idle !== undefined || route === "here") return idle;
     if (route !== "keyspace" && route !== "all" && route !== "shared") this.#lastRoute = route;
-    return ownWritesSettled(this.#client);
+    return localWritesSettled(this.#client);
   }
 
   /**
    * Whether the command may use another shard while local writes are in flight. BEGIN and ordered
    * map commands can do so without a change of route.
    */
-  #leavesLocalShard(route: Place, { spec }: SentCommand): boolean {
+  #leavesLocalShard(route: CommandRoute, { spec }: SentCommand): boolean {
     if (!this.#client.session.pending) return false;
     if (route !== "map") return spec.name === "BEGIN";
     return this.#executor.state.parts.ownerOfMap !== this.#host.shards.links.own;
@@ -183,14 +183,14 @@ export class Router implements CommandRouter {
     const { parts } = this.#executor.state;
     const { routes, topics } = this.#host.shards;
     const owner = shardOfTopic(parts, command);
-    const isHere = consumesHere(parts, command);
+    const isHere = isLocalConsumerCommand(parts, command);
     // A command must not overtake one that is still in flight to the topic's former shard.
     const { version } = topics.places;
     const idle = isHere || version !== this.#topicsVersion ? parts.forwarder.idle() : undefined;
     const ready = idle ?? this.#waitForRoute(owner === undefined ? "meta" : "topic") ?? routes.held;
     if (ready !== undefined) return this.#retryAfter(ready, command, reply);
     this.#topicsVersion = version;
-    if (parts.coordinator.isOpen && isDeferred(parts, command)) {
+    if (parts.coordinator.isOpen && isDeferredToCommit(parts, command)) {
       return this.#executor.runCrossShard(command, reply, () =>
         new DeferredCommand(parts, command).queue(reply),
       );
@@ -200,7 +200,7 @@ export class Router implements CommandRouter {
 
   #onDocuments(command: CountedCommand, reply: ReplyWriter): Done {
     const { parts } = this.#executor.state;
-    const buckets = (this.#buckets ??= new BucketPlaces());
+    const buckets = (this.#buckets ??= new BucketRouter());
     const route = buckets.placeOf(parts, command);
     const { shard, isNarrow } = route;
     const isList = command.spec.name === "BUCKET.CURSORS" && buckets.isSpread;
@@ -212,25 +212,25 @@ export class Router implements CommandRouter {
     if (ready !== undefined) return this.#retryAfter(ready, command, reply);
     if (isList) return this.#executor.runCrossShard(command, reply, buckets.listCursors);
     buckets.sent(route);
-    chooseCursorHome(parts, command, shard);
+    initCursorHomeShard(parts, command, shard);
     return this.#onShard(shard, command, reply);
   }
 
   #onKeys(command: CountedCommand, reply: ReplyWriter): Done {
     const client = this.#client;
     const { parts } = this.#executor.state;
-    if (client.server.redirects && routesItself(client)) checkSlots(client, [command]);
+    if (client.server.redirects && usesClientSideRouting(client)) checkSlots(client, [command]);
     if (command.spec.group === "scripting") client.cursorHome ??= META_SHARD;
     const shard = parts.ownerOf(command);
     const idle = this.#inOrder(shard, command);
     if (idle !== undefined) return this.#retryAfter(idle, command, reply);
     const mayWait = command.spec.flags.includes("blocking") && !parts.coordinator.isOpen;
     if (mayWait) return this.#blocking(shard, command, reply);
-    if (shard === SEVERAL)
+    if (shard === MULTIPLE_SHARDS)
       return this.#executor.withStableMap(() =>
-        this.#executor.runCrossShard(command, reply, runSplit),
+        this.#executor.runCrossShard(command, reply, runCrossShardCommand),
       );
-    holdIfOvertaking(parts, shard, command);
+    holdNotificationsIfOvertaking(parts, shard, command);
     return this.#onShard(shard, command, reply);
   }
 
@@ -240,14 +240,14 @@ export class Router implements CommandRouter {
    */
   #inOrder(shard: number, command: CountedCommand): Promise<void> | undefined {
     const { forwarder } = this.#executor.state.parts;
-    if (shard === SEVERAL) return forwarder.idle();
+    if (shard === MULTIPLE_SHARDS) return forwarder.idle();
     this.#awaitsScript &&= !forwarder.isIdle;
-    const usesOtherKeys = mayUseOtherKeys(this.#client, command);
+    const usesOtherKeys = mayUseUndeclaredKeys(this.#client, command);
     this.#awaitsScript ||= usesOtherKeys;
     // Notification holds cover neither undeclared keys nor the later writes of a blocking command.
     if (usesOtherKeys || command.spec.flags.includes("blocking")) {
       if (!forwarder.mayOvertake(shard)) return undefined;
-      return forwarder.idleBeside(shard) ?? ownWritesSettled(this.#client);
+      return forwarder.idleBeside(shard) ?? localWritesSettled(this.#client);
     }
     return this.#awaitsScript ? forwarder.idleBeside(shard) : undefined;
   }
@@ -257,7 +257,8 @@ export class Router implements CommandRouter {
    * again.
    */
   #blocking(shard: number, command: CountedCommand, reply: ReplyWriter): Done {
-    if (shard === SEVERAL) return this.#executor.runCrossShard(command, reply, runBlocking);
+    if (shard === MULTIPLE_SHARDS)
+      return this.#executor.runCrossShard(command, reply, runCrossShardBlocking);
     const { routes } = this.#host.shards;
     const before = this.#executor.existingState;
     const { version } = routes.map;
@@ -294,9 +295,9 @@ export class Router implements CommandRouter {
 
   #onKeyspace(command: CountedCommand, reply: ReplyWriter): Done {
     const { shards } = this.#host;
-    if (!routesItself(this.#client)) {
+    if (!usesClientSideRouting(this.#client)) {
       return this.#executor.withStableMap(() =>
-        this.#executor.runCrossShard(command, reply, onKeyspace),
+        this.#executor.runCrossShard(command, reply, runOnAllShards),
       );
     }
     const invalidateAll = (): void => {
@@ -309,10 +310,10 @@ export class Router implements CommandRouter {
 
   #onConnection(command: CountedCommand, reply: ReplyWriter): Done {
     const client = this.#client;
-    const name = nameOf(command);
+    const name = fullCommandName(command);
     if (name === "exec") return this.#exec(command, reply);
     if (name === "watch" && client.queue === undefined) {
-      if (routesItself(client)) checkSlots(client, [command]);
+      if (usesClientSideRouting(client)) checkSlots(client, [command]);
       const { watches } = this.#executor.state;
       const watch: CrossShardHandler = async () => reply.raw(await watches.add(command));
       return this.#executor.withStableMap(() =>
@@ -320,8 +321,8 @@ export class Router implements CommandRouter {
       );
     }
     if (name === "unwatch" || (name === "discard" && client.queue !== undefined)) this.unwatch();
-    const isOfSlot = name.endsWith("keysinslot") && !routesItself(client);
-    const slot = isOfSlot ? slotAskedFor(command.args) : -1;
+    const isOfSlot = name.endsWith("keysinslot") && !usesClientSideRouting(client);
+    const slot = isOfSlot ? slotArgument(command.args) : -1;
     if (slot >= 0) return this.#onShard(this.#host.shards.routes.map.ownerOf(slot), command, reply);
     const done = runCommand(client, command, reply);
     return name === "commit" && done !== undefined

@@ -7,11 +7,11 @@ import type { Key } from "../../../base/key.ts";
 import type { LinkService } from "../../../cluster/links.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import type { Shards } from "../../../sharding/shards.ts";
-import type { WaitEnd } from "../../clients.ts";
+import type { UnblockReason } from "../../clients.ts";
 import type {
   CommandRouter,
-  Message,
-  NamedConsumption,
+  OutgoingPubSubMessage,
+  NamespacedConsumedTopic,
   RespClient,
   RespRouting,
   ShardPort,
@@ -19,27 +19,27 @@ import type {
 import { ReplySlab } from "../reply-writer.ts";
 import { ListeningServer } from "../resp-server.ts";
 import type { RespServerOptions } from "../resp-server.ts";
-import { Guest } from "./guest.ts";
-import type { Batch } from "./guest.ts";
-import { RemoteGuest } from "./remote-guest.ts";
+import { ProxiedSession } from "./guest.ts";
+import type { CommandBatch } from "./guest.ts";
+import { SessionProxy } from "./remote-guest.ts";
 import { Router } from "./router.ts";
 import type { RouterHost } from "./router.ts";
 import { SharedClients } from "./shared-clients.ts";
 import { createPerShard } from "../../../cluster/links.ts";
-import { deliver } from "../messages.ts";
+import { deliverToSubscribers } from "../messages.ts";
 import { portableError } from "../transaction-failure.ts";
 
 /** The calls between processes. `client` is the number of the client's transaction coordinator. */
 interface Calls {
-  take(client: number, batch: Batch): void;
+  take(client: number, batch: CommandBatch): void;
   read(client: number, bytes: number): void;
-  cancel(client: number, why: WaitEnd): void;
+  cancel(client: number, why: UnblockReason): void;
   sent(client: number): void;
   replies(client: number, bytes: Buffer, ends: readonly number[]): void;
   abort(client: number): void;
-  publish(client: number, message: Message): void;
+  publish(client: number, message: OutgoingPubSubMessage): void;
   push(client: number, bytes: Buffer): void;
-  consumes(client: number, all: readonly NamedConsumption[]): void;
+  consumes(client: number, all: readonly NamespacedConsumedTopic[]): void;
 }
 
 export class Routing implements RespRouting, RouterHost {
@@ -51,8 +51,8 @@ export class Routing implements RespRouting, RouterHost {
   readonly #server: ListeningServer;
   readonly #service: LinkService<Calls>;
   /** The proxied sessions on this shard, indexed by the client's process and number. */
-  readonly #guests: Map<number, Guest>[];
-  readonly #remotes: Map<number, RemoteGuest>[];
+  readonly #sessions: Map<number, ProxiedSession>[];
+  readonly #proxies: Map<number, SessionProxy>[];
   /** One slab per shard, because a client may be building batches for several shards at once. */
   readonly #slabs: ReplySlab[];
 
@@ -62,30 +62,30 @@ export class Routing implements RespRouting, RouterHost {
     this.shards = shards;
     this.#server = new ListeningServer({ ...options, limits: undefined, routing: undefined });
     this.shared = new SharedClients(links, this.#server);
-    this.#guests = createPerShard(() => new Map());
-    this.#remotes = createPerShard(() => new Map());
+    this.#sessions = createPerShard(() => new Map());
+    this.#proxies = createPerShard(() => new Map());
     this.#slabs = createPerShard(() => new ReplySlab());
     this.#service = links.offer<Calls>("resp", {
-      take: (from, client, batch) => this.#guest(from, client, batch).take(batch),
-      read: (from, client, bytes) => this.#guests[from]?.get(client)?.read(bytes),
-      cancel: (from, client, why) => this.#guests[from]?.get(client)?.cancel(why),
-      sent: (from, client) => this.#guests[from]?.get(client)?.sent(),
+      take: (from, client, batch) => this.#sessionFor(from, client, batch).take(batch),
+      read: (from, client, bytes) => this.#sessions[from]?.get(client)?.read(bytes),
+      cancel: (from, client, why) => this.#sessions[from]?.get(client)?.cancel(why),
+      sent: (from, client) => this.#sessions[from]?.get(client)?.sent(),
       replies: (...[from, client, bytes, ends]) => {
-        this.#remotes[from]?.get(client)?.replies(bytes, ends);
+        this.#proxies[from]?.get(client)?.replies(bytes, ends);
       },
-      abort: (from, client) => this.#remotes[from]?.get(client)?.abort(),
+      abort: (from, client) => this.#proxies[from]?.get(client)?.abort(),
       publish: (from, client, message) => {
-        const remote = this.#remotes[from]?.get(client);
-        if (remote === undefined) deliver(options.engine.pubsub, message);
+        const remote = this.#proxies[from]?.get(client);
+        if (remote === undefined) deliverToSubscribers(options.engine.pubsub, message);
         else remote.publish(message);
       },
-      push: (from, client, bytes) => this.#remotes[from]?.get(client)?.push(bytes),
-      consumes: (from, client, all) => this.#remotes[from]?.get(client)?.consumes(all),
+      push: (from, client, bytes) => this.#proxies[from]?.get(client)?.push(bytes),
+      consumes: (from, client, all) => this.#proxies[from]?.get(client)?.consumes(all),
     });
     links.describe = portableError;
     links.onDown((shard) => {
-      const lost = [...must(this.#remotes[shard]).values()];
-      this.#remotes[shard]?.clear();
+      const lost = [...must(this.#proxies[shard]).values()];
+      this.#proxies[shard]?.clear();
       for (const remote of lost) remote.lost();
     });
   }
@@ -107,9 +107,9 @@ export class Routing implements RespRouting, RouterHost {
   }
 
   /** Creates the proxy for a client's session on a shard. The link to that shard must be up. */
-  remoteOf(client: RespClient, number: number, shard: number): RemoteGuest {
+  remoteOf(client: RespClient, number: number, shard: number): SessionProxy {
     const service = this.#service;
-    const remote = new RemoteGuest(
+    const remote = new SessionProxy(
       client,
       {
         take: (batch) => {
@@ -122,16 +122,16 @@ export class Routing implements RespRouting, RouterHost {
       },
       must(this.#slabs[shard]),
     );
-    this.#remotes[shard]?.set(number, remote);
+    this.#proxies[shard]?.set(number, remote);
     return remote;
   }
 
   forget(number: number): void {
-    for (const remotes of this.#remotes) remotes.delete(number);
+    for (const remotes of this.#proxies) remotes.delete(number);
   }
 
-  #guest(from: number, client: number, [, , , identity]: Batch): Guest {
-    const guests = must(this.#guests[from]);
+  #sessionFor(from: number, client: number, [, , , identity]: CommandBatch): ProxiedSession {
+    const guests = must(this.#sessions[from]);
     const known = guests.get(client);
     if (known !== undefined) return known;
     const { branches, routes, links, waits } = this.shards;
@@ -144,16 +144,20 @@ export class Routing implements RespRouting, RouterHost {
         if (isThere()) service.tell(from, "replies", client, bytes, ends);
       },
       abort: (): void => void (isThere() && service.tell(from, "abort", client)),
-      publish: (message: Message): void => service.tell(from, "publish", client, message),
+      publish: (message: OutgoingPubSubMessage): void =>
+        service.tell(from, "publish", client, message),
       push: (bytes: Buffer): void => void (isThere() && service.tell(from, "push", client, bytes)),
-      consumes: (all: readonly NamedConsumption[]): void => {
+      consumes: (all: readonly NamespacedConsumedTopic[]): void => {
         if (isThere()) service.tell(from, "consumes", client, all);
       },
     };
     const parts = { server: this.#server, routes, branch, slab: must(this.#slabs[links.own]) };
     const routerFor = (deputy: RespClient) => this.routerFor(deputy);
     const { shards } = this;
-    const guest: Guest = new Guest({ ...parts, output, waits, shards, routerFor }, must(identity));
+    const guest: ProxiedSession = new ProxiedSession(
+      { ...parts, output, waits, shards, routerFor },
+      must(identity),
+    );
     guests.set(client, guest);
     branch.onClose = () => {
       guests.delete(client);

@@ -6,8 +6,8 @@ import { must } from "../../../base/assert.ts";
 import type { CountedCommand, RespClient, SentCommand } from "../command.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
-import { keyNames, placeOf } from "./places.ts";
-import { hasNamespace, writerFor } from "./run-here.ts";
+import { keyNames, routeOfCommand } from "./places.ts";
+import { hasNamespace, replyWriterFor } from "./run-here.ts";
 
 /** Runs a command. If it is a blocking command, its reply waits for the holds on its keys. */
 export function runAfterHolds(
@@ -15,9 +15,9 @@ export function runAfterHolds(
   command: CountedCommand,
   reply: ReplyWriter,
 ): void | Promise<void> {
-  const isBlocking = command.spec.flags.includes("blocking") && placeOf(command) === "keys";
+  const isBlocking = command.spec.flags.includes("blocking") && routeOfCommand(command) === "keys";
   if (!isBlocking) return runCommand(client, command, reply);
-  const writer = writerFor(client);
+  const writer = replyWriterFor(client);
   const write = (): void | Promise<void> => {
     const bytes = must(writer.take());
     const released = holdsReleased(client, command);

@@ -12,9 +12,9 @@ import { errorText, ReplyError } from "../reply-error.ts";
 import { ReplySlab, ReplyWriter } from "../reply-writer.ts";
 import type { RespVersion } from "../reply-writer.ts";
 import type { SessionAttributes } from "../session-attributes.ts";
-import { entriesOf, isWrite, keyNames, placeOf } from "./places.ts";
-import { OnOtherShard } from "./script-places.ts";
-import { canChangeHere, changesEvents, fetchTopics } from "./topic-places.ts";
+import { mapEntriesOf, isWrite, keyNames, routeOfCommand } from "./places.ts";
+import { OtherShardError } from "./script-places.ts";
+import { canChangeEventsLocally, changesEvents, moveTopicsToMetaShard } from "./topic-places.ts";
 
 const slab = new ReplySlab();
 const noReply = Buffer.alloc(0);
@@ -30,14 +30,14 @@ export interface ClientContext {
   readonly cursorHome?: number | undefined;
 }
 
-export function contextOf(client: RespClient): ClientContext {
+export function clientContextOf(client: RespClient): ClientContext {
   const { account, name, session, version, cursorHome } = client;
   const attributes = { ...client.attributes };
   const { namespaceName: namespace, assumed } = session;
   return { user: account.name, name, namespace, assumed, version, attributes, cursorHome };
 }
 
-export function enterContext(client: RespClient, context: ClientContext): void {
+export function applyClientContext(client: RespClient, context: ClientContext): void {
   const account = client.server.engine.users.find(context.user);
   // A deleted user may run no commands.
   client.authenticated = account !== undefined;
@@ -52,14 +52,17 @@ export function enterContext(client: RespClient, context: ClientContext): void {
 }
 
 /** A client's session on this shard. `version` is the slot map version that routed its commands. */
-export interface Here {
+export interface LocalShardSession {
   readonly client: RespClient;
   readonly branch: Branch;
   readonly version: number;
 }
 
-/** Whether a command can skip admitted(), because no lock or slot move can affect it. */
-export function isCalm({ branch, version }: Here, { spec }: SentCommand): boolean {
+/** Whether a command can skip runWhenAdmitted(), because no lock or slot move can affect it. */
+export function canSkipAdmission(
+  { branch, version }: LocalShardSession,
+  { spec }: SentCommand,
+): boolean {
   if (spec.group === "document") return false;
   return branch.admission.isCalm(version) && spec.group !== "event" && spec.name !== "exec";
 }
@@ -73,8 +76,8 @@ export function hasNamespace({ session }: RespClient): boolean {
 }
 
 /** Runs a command once its keys are unlocked. See CommandAdmission.admit(). */
-export function admitted(
-  { client, branch, version }: Here,
+export function runWhenAdmitted(
+  { client, branch, version }: LocalShardSession,
   command: SentCommand,
   run: () => void | Promise<void>,
 ): void | Promise<void> {
@@ -94,26 +97,29 @@ export function admitted(
   const { documents } = client.server.engine;
   const defined = command.spec.group === "document" ? documents.whenDefined() : undefined;
   const isInside = isExec || client.session.transaction !== undefined;
-  const coming = defined ?? (isInside ? fetchTopics(client, commands) : undefined);
+  const coming = defined ?? (isInside ? moveTopicsToMetaShard(client, commands) : undefined);
   return coming === undefined ? admit() : coming.then(admit);
 }
 
-/** Throws OnOtherShard unless the EXEC can change its events as one operation. */
+/** Throws OtherShardError unless the EXEC can change its events as one operation. */
 function checkTopics(client: RespClient, commands: readonly SentCommand[]): void {
-  if (commands.every((each) => !changesEvents(each) || canChangeHere(client, each))) return;
+  if (commands.every((each) => !changesEvents(each) || canChangeEventsLocally(client, each)))
+    return;
   // A router of the previous release would pass this internal error on to its client.
   const { topics, branches, links } = must(client.router?.shards);
   const [process = META_SHARD] = branches.clientOf(client.session.keysContext) ?? [];
   if (links.own !== META_SHARD || !topics.places.runsEarlierRelease(process))
-    throw new OnOtherShard();
+    throw new OtherShardError();
 }
 
 function needOf(commands: readonly SentCommand[], version: number): KeyAccess {
-  const onKeys = commands.filter((each) => placeOf(each) === "keys" || each.spec.name === "watch");
-  const onAll = commands.filter((each) => placeOf(each) === "keyspace");
+  const onKeys = commands.filter(
+    (each) => routeOfCommand(each) === "keys" || each.spec.name === "watch",
+  );
+  const onAll = commands.filter((each) => routeOfCommand(each) === "keyspace");
   const keys = onAll.length > 0 ? undefined : onKeys.flatMap(keyNames);
   const onMap = commands.filter((each) => each.spec.group === "zmap");
-  const used = onMap.map(entriesOf);
+  const used = onMap.map(mapEntriesOf);
   const entries = used.includes("all") ? "all" : used.length > 0 ? used.flat() : undefined;
   const writes = [...onKeys, ...onAll, ...onMap].some(isWrite);
   return { keys, databases: onKeys.flatMap(otherDatabases), entries, isWrite: writes, version };
@@ -123,28 +129,28 @@ function needOf(commands: readonly SentCommand[], version: number): KeyAccess {
  * Waits until the client's writes on this shard are durable, so that a command on another shard
  * takes effect after them. It never rejects, because the replies of those writes report a loss.
  */
-export function ownWritesSettled({ session }: RespClient): Promise<void> | undefined {
+export function localWritesSettled({ session }: RespClient): Promise<void> | undefined {
   const { awaited } = session;
   return awaited?.state === "pending" ? awaited.settled.catch(() => {}) : undefined;
 }
 
-export function clientGone(): ReplyError {
+export function connectionClosedError(): ReplyError {
   return new ReplyError("ERR Connection is closed");
 }
 
 type Recipient = Pick<RespClient, "version" | "server">;
 
 /** Runs `run` with a separate writer, and returns the bytes it wrote. Errors are rethrown. */
-export function replyOf(
+export function captureReply(
   client: Recipient,
   run: (reply: ReplyWriter) => void | Promise<void>,
 ): Buffer | Promise<Buffer> {
-  const reply = writerFor(client);
+  const reply = replyWriterFor(client);
   const done = run(reply);
   return done === undefined ? (reply.take() ?? noReply) : done.then(() => reply.take() ?? noReply);
 }
 
-export function writerFor({ version, server }: Recipient): ReplyWriter {
+export function replyWriterFor({ version, server }: Recipient): ReplyWriter {
   const reply = new ReplyWriter(slab);
   reply.version = version;
   reply.onError = server.clients.stats.error;
@@ -159,17 +165,17 @@ export function errorReply(error: unknown): Buffer {
  * Schedules a queued command to run in the operation that commits the branch's transaction. Its
  * reply is appended to the branch's results.
  */
-export function runAtCommit({ client, branch }: Here, command: CountedCommand): void {
+export function runAtCommit({ client, branch }: LocalShardSession, command: CountedCommand): void {
   const { session } = client;
-  const context = contextOf(client);
+  const context = clientContextOf(client);
   must(session.transaction).atCommit((tx) => {
-    const last = contextOf(client);
-    enterContext(client, context);
+    const last = clientContextOf(client);
+    applyClientContext(client, context);
     try {
       const run = (reply: ReplyWriter): void => runQueued(client, command, reply);
-      branch.results.push(session.within(tx, () => replyOf(client, run) as Buffer));
+      branch.results.push(session.within(tx, () => captureReply(client, run) as Buffer));
     } finally {
-      enterContext(client, last);
+      applyClientContext(client, last);
     }
   });
 }

@@ -16,65 +16,69 @@ import { branchOf } from "../../../sharding/transactions/branch.ts";
 import type { RespClient, SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
 import { TransactionError } from "../reply-error.ts";
-import { entriesOf, isWrite, keyArguments, placeOf } from "./places.ts";
-import { canChangeHere, changesEvents, shardOfChange } from "./topic-places.ts";
+import { mapEntriesOf, isWrite, keyArguments, routeOfCommand } from "./places.ts";
+import { canChangeEventsLocally, changesEvents, shardOfEventChange } from "./topic-places.ts";
 
 /** The internal reply to a forwarded EXEC that needs another shard. Clients never see it. */
-export const onOtherShard = "CROSSSLOT Script needs data of another shard";
+export const otherShardMessage = "CROSSSLOT Script needs data of another shard";
 
 /** The keys that a script declared, and for which it has already waited for locks. */
-export interface Declared {
+export interface DeclaredKeys {
   readonly keys: readonly Key[];
   readonly namespace: string;
 }
 
 /** Thrown when a script needs another shard. It undoes the script and any enclosing MULTI. */
-export class OnOtherShard extends TransactionError {
+export class OtherShardError extends TransactionError {
   /** A shard that may have all the data that the script needs. */
   readonly shard: number | undefined;
 
   constructor(shard?: number) {
-    super(onOtherShard);
+    super(otherShardMessage);
     this.shard = shard;
   }
 }
 
 /** Whether a script failed only because of sharding, and should be rerun. */
 export function needsOtherShards(error: unknown): boolean {
-  if (error instanceof OnOtherShard || error instanceof RowsLockedError) return true;
+  if (error instanceof OtherShardError || error instanceof RowsLockedError) return true;
   if (!isCronosError(error)) return false;
   return error.details["isMoving"] === true || error.details["why"] === reasonLocksNeeded;
 }
 
 /**
- * Throws OnOtherShard if a script's command needs another shard, or RowsLockedError if its keys are
- * locked.
+ * Throws OtherShardError if a script's command needs another shard, or RowsLockedError if its keys
+ * are locked.
  */
-export function checkIsLocal(client: RespClient, command: SentCommand, declared: Declared): void {
+export function checkIsLocal(
+  client: RespClient,
+  command: SentCommand,
+  declared: DeclaredKeys,
+): void {
   const { session, server } = client;
   if (server.engine.shards === undefined) return;
   const branch = branchOf(session);
   const { map, own } = branch.admission.routing;
-  const place = placeOf(command);
+  const place = routeOfCommand(command);
   const need = { isWrite: isWrite(command), version: map.version };
   if (place === "keys") {
-    if (command.spec.readsOtherKeys?.(command.args) === true) throw new OnOtherShard();
+    if (command.spec.readsOtherKeys?.(command.args) === true) throw new OtherShardError();
     const all = keyArguments(command);
-    if (all.some((key) => map.ownerOf(keySlot(key)) !== own)) throw new OnOtherShard();
+    if (all.some((key) => map.ownerOf(keySlot(key)) !== own)) throw new OtherShardError();
     if (branch.admission.isCalm(map.version)) return;
     const admitted = session.namespaceName === declared.namespace ? declared.keys : [];
     const databases = otherDatabases(command);
     branch.admission.require({ ...need, keys: all.map(keyFromBytes), databases }, admitted);
   } else if (place === "map") {
-    if (map.isMoving || map.ownerOfMap(session.namespace.id) !== own) throw new OnOtherShard();
-    branch.admission.require({ ...need, keys: [], entries: entriesOf(command) }, []);
+    if (map.isMoving || map.ownerOfMap(session.namespace.id) !== own) throw new OtherShardError();
+    branch.admission.require({ ...need, keys: [], entries: mapEntriesOf(command) }, []);
   } else if (place === "keyspace") {
-    if (map.shards.some((shard) => shard !== own)) throw new OnOtherShard();
+    if (map.shards.some((shard) => shard !== own)) throw new OtherShardError();
     branch.admission.require({ ...need, keys: undefined }, []);
   } else if (changesEvents(command)) {
     checkTopic(client, command, declared);
   } else if (place === "meta" && own !== META_SHARD) {
-    throw new OnOtherShard();
+    throw new OtherShardError();
   }
 }
 
@@ -82,16 +86,16 @@ export function checkIsLocal(client: RespClient, command: SentCommand, declared:
  * Throws unless the script can change the topic here. A script without keys starts on the meta
  * shard, and is then redirected to its topic's shard.
  */
-function checkTopic(client: RespClient, command: SentCommand, { keys }: Declared): void {
+function checkTopic(client: RespClient, command: SentCommand, { keys }: DeclaredKeys): void {
   const { topics, links } = must(client.router?.shards);
   const isMeta = links.own === META_SHARD;
   const hasKeys = keys.length > 0;
   // A script with keys outside the meta shard always gets the reply QUEUED, wherever the topic is.
-  if ((isMeta || !hasKeys) && canChangeHere(client, command)) return;
-  const shard = shardOfChange(
+  if ((isMeta || !hasKeys) && canChangeEventsLocally(client, command)) return;
+  const shard = shardOfEventChange(
     topics,
     command,
     orUndefined(() => client.session.namespace.id),
   );
-  throw new OnOtherShard(isMeta && !hasKeys && shard !== META_SHARD ? shard : undefined);
+  throw new OtherShardError(isMeta && !hasKeys && shard !== META_SHARD ? shard : undefined);
 }

@@ -7,7 +7,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Links, LinkService } from "../../../cluster/links.ts";
 import { SHARDS_MAX } from "../../../cluster/slot-map.ts";
 import type { ScanCursors } from "../../../engine/keys/scan-cursors.ts";
-import { invalidateFor } from "../client-tracking.ts";
+import { sendInvalidation } from "../client-tracking.ts";
 import type { RespServer, ShardPort } from "../command.ts";
 import { applySettings } from "../commands/config.ts";
 
@@ -53,7 +53,7 @@ export class SharedClients {
       configure: (_from, settings) => configure(settings),
       monitored: (from, isOn) => void (isOn ? monitored.add(from) : monitored.delete(from)),
       show: (_from, line) => monitors.show(line),
-      invalidate: (_from, id, keys) => void invalidateFor(clients.get(id), keys, true),
+      invalidate: (_from, id, keys) => void sendInvalidation(clients.get(id), keys, true),
       placeOf: (_from, cursor, of) => this.cursors.find(cursor, of),
     });
     this.#service = service;

@@ -23,7 +23,7 @@ test("RENAME moves a hash and its expiry to another shard, with the usual notifi
   assert.deepEqual(told, [`__keyevent@0__:rename_from,${b}`, `__keyevent@0__:rename_to,${c}`]);
 });
 
-test("runSplit() reports invalid arguments before a removed namespace", async (t) => {
+test("runCrossShardCommand() reports invalid arguments before a removed namespace", async (t) => {
   const all = await SimulatedShards.start(t, { count: 3 });
   const [a, b, c] = all.keys();
   const removed = "-NAMESPACEBEINGREMOVED Namespace 'n' is being removed";

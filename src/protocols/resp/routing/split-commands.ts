@@ -13,15 +13,15 @@ import type { SentCommand } from "../command.ts";
 import { otherDatabases } from "../database-arguments.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { scriptCallOf } from "../scripts/evaluation.ts";
-import type { Parts } from "./parts.ts";
+import type { RoutingContext } from "./parts.ts";
 import { isWrite, keyNames } from "./places.ts";
-import { hasNamespace, replyOf } from "./run-here.ts";
-import { spreadScript } from "./spread-script.ts";
+import { hasNamespace, captureReply } from "./run-here.ts";
+import { runCrossShardScript } from "./spread-script.ts";
 
 /** A function that writes the reply after the transaction has ended. */
 type Ending = (reply: ReplyWriter) => void;
 
-type Split = (parts: Parts, command: SentCommand) => Promise<Ending>;
+type Split = (parts: RoutingContext, command: SentCommand) => Promise<Ending>;
 
 const splits: Readonly<Record<string, Split>> = {
   mget,
@@ -32,35 +32,38 @@ const splits: Readonly<Record<string, Split>> = {
   touch: counting("count"),
 };
 
-export async function runSplit(
-  parts: Parts,
+export async function runCrossShardCommand(
+  parts: RoutingContext,
   command: SentCommand,
   reply: ReplyWriter,
 ): Promise<void> {
   const { coordinator, client, found } = parts;
   const { spec, args } = command;
   if (spec.group === "scripting") {
-    return reply.raw(await spreadScript(parts, scriptCallOf(client, spec.name, args)));
+    return reply.raw(await runCrossShardScript(parts, scriptCallOf(client, spec.name, args)));
   }
   const handle = (writer: ReplyWriter) => spec.handler(client, args, writer);
   const willFail = !hasNamespace(client) || (spec.name === "mset" && args.length % 2 !== 0);
   if (willFail) return handle(reply);
   const split = splits[spec.name];
-  const plan = () => planOf(parts, command);
+  const plan = () => keyPlanOf(parts, command);
   if (split !== undefined) return (await plan().atomically(() => split(parts, command)))(reply);
   const bytes = await runAcrossShards(coordinator, { plan, found }, (work) => {
-    return work.complete(keyNames(command), () => replyOf(client, handle) as Buffer);
+    return work.complete(keyNames(command), () => captureReply(client, handle) as Buffer);
   });
   return reply.raw(bytes);
 }
 
-export function planOf({ coordinator, client }: Parts, command: SentCommand): LockPlan {
+export function keyPlanOf({ coordinator, client }: RoutingContext, command: SentCommand): LockPlan {
   const plan = new LockPlan(coordinator);
   plan.isWrite = isWrite(command);
   return plan.addKeys(client.session.namespace.id, keyNames(command), otherDatabases(command));
 }
 
-async function mget({ coordinator, client }: Parts, command: SentCommand): Promise<Ending> {
+async function mget(
+  { coordinator, client }: RoutingContext,
+  command: SentCommand,
+): Promise<Ending> {
   const namespace = client.session.namespaceName;
   const items = [...keyNames(command).entries()];
   const keyOf = ([, key]: readonly [number, Key]): Key => key;
@@ -78,7 +81,10 @@ async function mget({ coordinator, client }: Parts, command: SentCommand): Promi
   };
 }
 
-async function mset({ coordinator, client }: Parts, { args }: SentCommand): Promise<Ending> {
+async function mset(
+  { coordinator, client }: RoutingContext,
+  { args }: SentCommand,
+): Promise<Ending> {
   const namespace = client.session.namespaceName;
   const items = Array.from({ length: args.length / 2 }, (_, at) => {
     return [keyFromBytes(args[2 * at] as Buffer), args[2 * at + 1] as Buffer] as const;

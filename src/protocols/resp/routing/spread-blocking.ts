@@ -2,34 +2,34 @@
 import { must } from "../../../base/assert.ts";
 import { runAcrossShards } from "../../../sharding/keys/spread-work.ts";
 import type { CrossShardWork } from "../../../sharding/keys/spread-work.ts";
-import type { WaitEnd } from "../../clients.ts";
+import type { UnblockReason } from "../../clients.ts";
 import type { SentCommand } from "../command.ts";
-import { deferWait, startWait } from "../commands/blocking.ts";
+import { runWithoutBlocking, startBlocking } from "../commands/blocking.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
 import { holdsReleased } from "./run-after-holds.ts";
-import type { Parts } from "./parts.ts";
+import type { RoutingContext } from "./parts.ts";
 import { keyNames } from "./places.ts";
-import { hasNamespace, writerFor } from "./run-here.ts";
-import { planOf } from "./split-commands.ts";
+import { hasNamespace, replyWriterFor } from "./run-here.ts";
+import { keyPlanOf } from "./split-commands.ts";
 
 /** Tries all keys in one transaction, then blocks. Only the transaction delays slot map changes. */
-export async function runBlocking(
-  parts: Parts,
+export async function runCrossShardBlocking(
+  parts: RoutingContext,
   command: SentCommand,
   reply: ReplyWriter,
 ): Promise<void> {
   const { client, coordinator, shards } = parts;
   const { spec, args } = command;
   if (!hasNamespace(client)) return spec.handler(client, args, reply);
-  const writer = writerFor(client);
-  const ended: { why?: WaitEnd } = {};
+  const writer = replyWriterFor(client);
+  const ended: { why?: UnblockReason } = {};
   const handle = () => {
     if (ended.why === "gone") throw new ReplyError("ERR Connection is closed");
     writer.rewind(0);
-    return deferWait(() => void spec.handler(client, args, writer));
+    return runWithoutBlocking(() => void spec.handler(client, args, writer));
   };
-  const plan = () => planOf(parts, command);
+  const plan = () => keyPlanOf(parts, command);
   const run = (work: CrossShardWork) => work.complete(keyNames(command), handle);
   client.cancelWait = (why) => (ended.why = why);
   const deferred = await shards.routes
@@ -37,7 +37,7 @@ export async function runBlocking(
     .finally(() => (client.cancelWait = undefined));
   if (deferred !== undefined) {
     writer.take();
-    const answered = startWait(client, args, { ...deferred, hasTriedHere: false });
+    const answered = startBlocking(client, args, { ...deferred, hasTriedHere: false });
     if (ended.why !== undefined) client.cancelWait(ended.why);
     await answered;
   }

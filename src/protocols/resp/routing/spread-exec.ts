@@ -28,21 +28,31 @@ import { runCommand } from "../run-command.ts";
 import { errorOfReply, failsTransaction } from "../transaction-failure.ts";
 import { cursorShard } from "./bucket-places.ts";
 import { DeferredCommand } from "./deferred-command.ts";
-import { inAllProcesses, onKeyspace } from "./fan-out.ts";
-import { changesTree, foreseeNamespaces, isUse } from "./foresee-namespaces.ts";
-import type { Foreseen } from "./foresee-namespaces.ts";
-import { SEVERAL } from "./parts.ts";
-import type { Parts } from "./parts.ts";
-import { entriesOf, isPublish, isWrite, keyNames, placeOf } from "./places.ts";
-import type { Place } from "./places.ts";
+import { runInAllProcesses, runOnAllShards } from "./fan-out.ts";
+import {
+  changesNamespaceTree,
+  predictNamespaces,
+  switchesNamespace,
+} from "./foresee-namespaces.ts";
+import type { PredictedNamespaces } from "./foresee-namespaces.ts";
+import { MULTIPLE_SHARDS } from "./parts.ts";
+import type { RoutingContext } from "./parts.ts";
+import { mapEntriesOf, isPublish, isWrite, keyNames, routeOfCommand } from "./places.ts";
+import type { CommandRoute } from "./places.ts";
 import { firstError } from "./read-reply.ts";
-import { routesItself } from "./redirects.ts";
-import { admitted, errorReply, replyOf, runAtCommit, writerFor } from "./run-here.ts";
-import { runSplit } from "./split-commands.ts";
-import { changesEvents, isDeferred, shardOfChange } from "./topic-places.ts";
+import { usesClientSideRouting } from "./redirects.ts";
+import {
+  runWhenAdmitted,
+  errorReply,
+  captureReply,
+  runAtCommit,
+  replyWriterFor,
+} from "./run-here.ts";
+import { runCrossShardCommand } from "./split-commands.ts";
+import { changesEvents, isDeferredToCommit, shardOfEventChange } from "./topic-places.ts";
 import type { Watches } from "./watches.ts";
 
-export class SpreadExec {
+export class CrossShardExec {
   readonly plan: LockPlan;
   /** The namespace id of each command. The value is arbitrary if the namespace does not exist. */
   readonly namespaceIds: number[] = [];
@@ -54,24 +64,24 @@ export class SpreadExec {
   mayNeedOthers = false;
   /** Whether document commands must run in the transaction, because they may need other shards. */
   readonly #usesBuckets: boolean;
-  readonly #parts: Parts;
+  readonly #parts: RoutingContext;
   readonly #commands: readonly CountedCommand[];
-  readonly #foreseen: ReadonlyMap<number, Foreseen>;
+  readonly #predicted: ReadonlyMap<number, PredictedNamespaces>;
 
-  constructor(parts: Parts, commands: readonly CountedCommand[]) {
+  constructor(parts: RoutingContext, commands: readonly CountedCommand[]) {
     const { client, coordinator } = parts;
     this.#parts = parts;
     this.#commands = commands;
     this.plan = new LockPlan(coordinator);
-    this.#foreseen = coordinator.isOpen ? new Map() : foreseeNamespaces(parts, commands);
+    this.#predicted = coordinator.isOpen ? new Map() : predictNamespaces(parts, commands);
     this.#usesBuckets = this.needsSteps = commands.some((command) => parts.needsBuckets(command));
     if (this.#usesBuckets) this.plan.addBuckets();
     let name = client.session.namespaceName;
     // The id is undefined if the namespace does not exist, in which case its commands fail.
     let id = coordinator.idOf(name);
     for (const [at, command] of commands.entries()) {
-      const place = this.#placeOf(command);
-      const assumed = this.#foreseen.get(at)?.[0];
+      const place = this.#routeOf(command);
+      const assumed = this.#predicted.get(at)?.[0];
       const selected = selectedNamespace(command, name);
       if (assumed !== undefined) {
         name = assumed.name;
@@ -84,11 +94,11 @@ export class SpreadExec {
       if (place === "keys") this.plan.addKeys(id ?? 0, keyNames(command), otherDatabases(command));
       if (place === "map") this.#addEntries(id, command);
       if (place === "keyspace")
-        this.plan.addAll(routesItself(client) ? [parts.links.own] : undefined);
+        this.plan.addAll(usesClientSideRouting(client) ? [parts.links.own] : undefined);
       const isScript = place === "keys" && command.spec.group === "scripting";
       const isOfMeta = isScript ? keyNames(command).length === 0 : place === "meta";
       const isOfTopic = changesEvents(command);
-      if (isOfTopic) this.plan.addShard(shardOfChange(parts.shards.topics, command, id));
+      if (isOfTopic) this.plan.addShard(shardOfEventChange(parts.shards.topics, command, id));
       else if (isOfMeta) this.plan.addShard(META_SHARD);
       this.mayNeedOthers ||= isScript || isOfTopic;
       this.needsSteps ||= isOfTopic && name !== client.session.namespaceName;
@@ -96,7 +106,8 @@ export class SpreadExec {
       this.plan.isWrite ||= isData && isWrite(command);
       const isStep = assumed !== undefined || command.spec.readsOtherKeys?.(command.args) === true;
       this.isOfData &&= isData && !isStep;
-      this.needsSteps ||= isUse(command) || isStep || place === "all" || place === "shared";
+      this.needsSteps ||=
+        switchesNamespace(command) || isStep || place === "all" || place === "shared";
     }
   }
 
@@ -105,7 +116,8 @@ export class SpreadExec {
     const { client, forwarder, found } = this.#parts;
     if (found !== undefined && this.#usesBuckets) found.usesBuckets = found.usesMeta = true;
     const { namespaceName, context } = client.session;
-    this.#parts.changesTree = !this.#parts.coordinator.isOpen && this.#commands.some(changesTree);
+    this.#parts.changesTree =
+      !this.#parts.coordinator.isOpen && this.#commands.some(changesNamespaceTree);
     try {
       await this.#run(reply, watches);
     } catch (error) {
@@ -133,21 +145,21 @@ export class SpreadExec {
         return reply.nullArray();
       }
       for (const [at, command] of this.#commands.entries()) {
-        if (this.#isLater(command)) continue;
-        if (isDeferred(this.#parts, command)) {
+        if (this.#runsAfterCommit(command)) continue;
+        if (isDeferredToCommit(this.#parts, command)) {
           ofEvents.set(at, await this.#changeEvents(command));
           continue;
         }
-        const foreseen = this.#foreseen.get(at);
+        const foreseen = this.#predicted.get(at);
         const isAtCommit = foreseen !== undefined || (isOwn && this.#runsAtCommit(command));
         if (isAtCommit) atCommit.push(at);
-        if (!this.#isSimple(command)) await Promise.all(replies);
+        if (!this.#canPipeline(command)) await Promise.all(replies);
         const own = isAtCommit ? this.#defer(command) : this.#step(command);
-        replies[at] = this.#isSimple(command) ? heard(own) : await own;
+        replies[at] = this.#canPipeline(command) ? markHandled(own) : await own;
         if (foreseen !== undefined) await this.#assume(foreseen);
         // Inside BEGIN a namespace change applies immediately, and reaches all shards once it is
         // durable.
-        else if (changesTree(command)) await client.session.settled();
+        else if (changesNamespaceTree(command)) await client.session.settled();
       }
       await Promise.all(replies);
     } catch (error) {
@@ -175,19 +187,25 @@ export class SpreadExec {
   async #step(command: CountedCommand): Promise<Buffer> {
     const parts = this.#parts;
     const { client, coordinator, forwarder, links } = parts;
-    const place = this.#placeOf(command);
+    const place = this.#routeOf(command);
     const shard = this.#shardOf(command);
-    if (shard !== undefined && shard !== SEVERAL) coordinator.use(shard, isWrite(command));
-    if (shard !== undefined && shard !== SEVERAL && shard !== links.own) {
+    if (shard !== undefined && shard !== MULTIPLE_SHARDS) coordinator.use(shard, isWrite(command));
+    if (shard !== undefined && shard !== MULTIPLE_SHARDS && shard !== links.own) {
       return forwarder.askInExec(shard, command);
     }
     if (shard === undefined) forwarder.context++;
-    const spread = place === "keys" ? runSplit : place === "all" ? inAllProcesses : onKeyspace;
-    const isSpread = shard === SEVERAL || place === "all";
+    const spread =
+      place === "keys"
+        ? runCrossShardCommand
+        : place === "all"
+          ? runInAllProcesses
+          : runOnAllShards;
+    const isSpread = shard === MULTIPLE_SHARDS || place === "all";
     try {
       checkAccess(client, command.spec, command.args);
-      return await replyOf(client, (reply) => {
-        if (!isSpread) return admitted(parts, command, () => runCommand(client, command, reply));
+      return await captureReply(client, (reply) => {
+        if (!isSpread)
+          return runWhenAdmitted(parts, command, () => runCommand(client, command, reply));
         return runCommand(client, { ...command, run: () => spread(parts, command, reply) }, reply);
       });
     } catch (error) {
@@ -207,7 +225,7 @@ export class SpreadExec {
    */
   async #changeEvents(command: CountedCommand): Promise<() => Buffer> {
     const { client, coordinator } = this.#parts;
-    const reply = writerFor(client);
+    const reply = replyWriterFor(client);
     let replyTo: (() => Buffer) | undefined;
     const run = async (): Promise<void> => {
       const deferred = new DeferredCommand(this.#parts, command);
@@ -243,7 +261,7 @@ export class SpreadExec {
   }
 
   /** Makes the following commands run as if the namespace tree had already changed. */
-  async #assume(foreseen: Foreseen): Promise<void> {
+  async #assume(foreseen: PredictedNamespaces): Promise<void> {
     const { client, coordinator, forwarder } = this.#parts;
     const [current] = foreseen;
     await coordinator.assume(foreseen);
@@ -256,10 +274,10 @@ export class SpreadExec {
   /** Returns the shard of a command, or undefined if the command uses no data. */
   #shardOf(command: CountedCommand): number | undefined {
     const { client, links } = this.#parts;
-    const place = this.#placeOf(command);
+    const place = this.#routeOf(command);
     if (place === "keys") return this.#parts.ownerOf(command);
     if (place === "map") return this.#parts.ownerOfMap;
-    if (place === "keyspace") return routesItself(client) ? links.own : SEVERAL;
+    if (place === "keyspace") return usesClientSideRouting(client) ? links.own : MULTIPLE_SHARDS;
     if (this.#isOnBuckets(command)) return cursorShard(this.#parts, command);
     return place === "meta" ? META_SHARD : undefined;
   }
@@ -268,15 +286,15 @@ export class SpreadExec {
    * Whether a single shard runs the command in order, so that the next command need not wait for
    * it.
    */
-  #isSimple(command: CountedCommand): boolean {
-    const shard = this.#shardOf(command) ?? SEVERAL;
+  #canPipeline(command: CountedCommand): boolean {
+    const shard = this.#shardOf(command) ?? MULTIPLE_SHARDS;
     const { links, coordinator } = this.#parts;
-    if (changesTree(command) || this.#isOnBuckets(command)) return false;
-    return shard !== SEVERAL && (shard !== links.own || !coordinator.map.isMoving);
+    if (changesNamespaceTree(command) || this.#isOnBuckets(command)) return false;
+    return shard !== MULTIPLE_SHARDS && (shard !== links.own || !coordinator.map.isMoving);
   }
 
   #runsAtCommit(command: CountedCommand): boolean {
-    return this.#placeOf(command) === "meta" && !this.#isOnBuckets(command);
+    return this.#routeOf(command) === "meta" && !this.#isOnBuckets(command);
   }
 
   /**
@@ -294,13 +312,13 @@ export class SpreadExec {
     return this.#usesBuckets && spec.group === "document" && isNew !== true;
   }
 
-  #isLater(command: CountedCommand): boolean {
+  #runsAfterCommit(command: CountedCommand): boolean {
     if (!this.#parts.coordinator.isLocked) return false;
-    return placeOf(command) === "all" || isPublish(command.spec);
+    return routeOfCommand(command) === "all" || isPublish(command.spec);
   }
 
-  #placeOf(command: CountedCommand): Place {
-    return command.spec.name === "COMMIT" ? "meta" : placeOf(command);
+  #routeOf(command: CountedCommand): CommandRoute {
+    return command.spec.name === "COMMIT" ? "meta" : routeOfCommand(command);
   }
 
   /**
@@ -309,12 +327,12 @@ export class SpreadExec {
    */
   #addEntries(id: number | undefined, command: CountedCommand): void {
     if (id === undefined) this.plan.addShard(this.#parts.links.own);
-    else this.plan.addEntries(id, entriesOf(command));
+    else this.plan.addEntries(id, mapEntriesOf(command));
   }
 }
 
 /** Prevents an unhandled rejection. The error surfaces later, when all replies are awaited. */
-function heard(reply: Promise<Buffer>): Promise<Buffer> {
+function markHandled(reply: Promise<Buffer>): Promise<Buffer> {
   reply.catch(() => {});
   return reply;
 }

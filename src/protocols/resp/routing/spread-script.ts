@@ -21,7 +21,7 @@ import {
   unknownToAborted,
   abortedError,
 } from "../../../sharding/links/own-shard.ts";
-import type { CountedCommand, WholeScript } from "../command.ts";
+import type { CountedCommand, SingleShardScript } from "../command.ts";
 import { TransactionError } from "../reply-error.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
 import { runCommand } from "../run-command.ts";
@@ -30,13 +30,13 @@ import { replyToLua } from "../scripts/reply-to-lua.ts";
 import { ScriptCommands } from "../scripts/script-commands.ts";
 import { errorOfReply, failsTransaction } from "../transaction-failure.ts";
 import { DeferredCommand } from "./deferred-command.ts";
-import { onKeyspace } from "./fan-out.ts";
+import { runOnAllShards } from "./fan-out.ts";
 import { ignoresReceipts } from "./ignored-receipts.ts";
-import type { Parts } from "./parts.ts";
-import { isWrite, keyNames, placeOf } from "./places.ts";
+import type { RoutingContext } from "./parts.ts";
+import { isWrite, keyNames, routeOfCommand } from "./places.ts";
 import { firstError } from "./read-reply.ts";
-import { errorReply, hasNamespace, replyOf } from "./run-here.ts";
-import { isDeferred } from "./topic-places.ts";
+import { errorReply, hasNamespace, captureReply } from "./run-here.ts";
+import { isDeferredToCommit } from "./topic-places.ts";
 
 const RUNS_MAX = 5_000;
 /**
@@ -47,7 +47,7 @@ const GUESSES_MIN = 16;
 const endOfRun = new Error("The script needs another process");
 
 /** Runs a script in a cross-shard transaction, and resolves with its reply. */
-export function spreadScript(parts: Parts, call: ScriptCall): Promise<Buffer> {
+export function runCrossShardScript(parts: RoutingContext, call: ScriptCall): Promise<Buffer> {
   const { coordinator, client, found } = parts;
   const seed = client.session.random.below(2 ** 31);
   const plan = (): LockPlan => {
@@ -56,7 +56,7 @@ export function spreadScript(parts: Parts, call: ScriptCall): Promise<Buffer> {
     if (call.keys.length === 0) keys.addShard(META_SHARD);
     return keys.addKeys(coordinator.idOf(client.session.namespaceName) ?? 0, call.keys);
   };
-  const run = (work: CrossShardWork) => new SpreadScript(parts, work, call).complete(seed);
+  const run = (work: CrossShardWork) => new CrossShardScript(parts, work, call).complete(seed);
   // The script may have run SELECT, so other shards need the client's context again.
   return runAcrossShards(coordinator, { plan, found }, run).finally(
     () => parts.forwarder.context++,
@@ -64,7 +64,11 @@ export function spreadScript(parts: Parts, call: ScriptCall): Promise<Buffer> {
 }
 
 /** Lets another shard run the script, or coordinate it. */
-export async function sendScript(parts: Parts, call: ScriptCall, { shard, args }: WholeScript) {
+export async function sendScript(
+  parts: RoutingContext,
+  call: ScriptCall,
+  { shard, args }: SingleShardScript,
+) {
   await parts.links.whenUp(shard);
   parts.forwarder.context++;
   // After a restart, that shard may not know the script by its hash.
@@ -73,8 +77,8 @@ export async function sendScript(parts: Parts, call: ScriptCall, { shard, args }
   return parts.forwarder.ask(shard, { name: Buffer.from(name), args: sent }, "parts");
 }
 
-class SpreadScript implements ScriptHost {
-  readonly #parts: Parts;
+class CrossShardScript implements ScriptHost {
+  readonly #parts: RoutingContext;
   readonly #work: CrossShardWork;
   readonly #call: ScriptCall;
   readonly #commands: ScriptCommands;
@@ -86,7 +90,7 @@ class SpreadScript implements ScriptHost {
   /** Whether commands were sent to shards, so that a failure must abort the whole transaction. */
   #hasSent = false;
 
-  constructor(parts: Parts, work: CrossShardWork, call: ScriptCall) {
+  constructor(parts: RoutingContext, work: CrossShardWork, call: ScriptCall) {
     this.#parts = parts;
     this.#work = work;
     this.#call = call;
@@ -146,7 +150,7 @@ class SpreadScript implements ScriptHost {
     this.#guessesLeft = GUESSES_MIN;
     const convert = (result: Value, version: RespVersion): Buffer => {
       if (this.#next !== undefined) throw endOfRun;
-      return replyOf(client, (reply) => {
+      return captureReply(client, (reply) => {
         if (writeResult(result, reply, version)) clients.stats.of(this.#call.name).failed++;
       }) as Buffer;
     };
@@ -161,17 +165,18 @@ class SpreadScript implements ScriptHost {
   #guess(words: readonly string[], version: RespVersion): Value {
     const command = this.#commands.permitted(words);
     if (this.#guessesLeft-- === 0 || command?.spec.name === "select") throw endOfRun;
-    if (command === undefined || placeOf(command) !== "keys") return false;
+    if (command === undefined || routeOfCommand(command) !== "keys") return false;
     return guessed(this.#attempt(command, version));
   }
 
   #attempt(command: CountedCommand, version: RespVersion): AttemptOutcome<Buffer> {
     const { client } = this.#parts;
     const { spec, args } = command;
-    if (placeOf(command) === "keys" && hasNamespace(client)) this.#work.expect(keyNames(command));
+    if (routeOfCommand(command) === "keys" && hasNamespace(client))
+      this.#work.expect(keyNames(command));
     return this.#work.attempt(() => {
       const handle = (reply: ReplyWriter) => spec.handler(client, args, reply);
-      const reply = replyOf({ server: client.server, version }, handle);
+      const reply = captureReply({ server: client.server, version }, handle);
       if (!(reply instanceof Promise)) return reply;
       reply.catch(() => undefined);
       throw new TransactionError(`ERR ${spec.name} must not wait inside a script`);
@@ -187,7 +192,8 @@ class SpreadScript implements ScriptHost {
     let bytes: Buffer;
     try {
       const run = (): void => void unwrapOutcome(outcome);
-      if (command) void replyOf(client, (reply) => runCommand(client, { ...command, run }, reply));
+      if (command)
+        void captureReply(client, (reply) => runCommand(client, { ...command, run }, reply));
       bytes = unwrapOutcome(outcome);
     } catch (error) {
       if (failsTransaction(error)) throw error;
@@ -219,8 +225,8 @@ class SpreadScript implements ScriptHost {
     const parts = this.#parts;
     const { found } = this.#work;
     const { client, coordinator } = parts;
-    if (isDeferred(parts, command)) return this.#changeEvents(command);
-    const place = placeOf(command);
+    if (isDeferredToCommit(parts, command)) return this.#changeEvents(command);
+    const place = routeOfCommand(command);
     const id = place === "map" ? coordinator.idOf(client.session.namespaceName) : undefined;
     const isNewMap = id !== undefined && !found.maps.has(id);
     const isNewBucket = !found.usesBuckets && parts.needsBuckets(command);
@@ -233,7 +239,9 @@ class SpreadScript implements ScriptHost {
     if (isNew && coordinator.isLocked) throw abortedError(reasonLocksNeeded);
     if (place === "keyspace") {
       await this.#work.flush();
-      const reply = Promise.resolve(replyOf(client, (own) => onKeyspace(parts, command, own)));
+      const reply = Promise.resolve(
+        captureReply(client, (own) => runOnAllShards(parts, command, own)),
+      );
       return reply.catch((error: unknown) => {
         if (!failsTransaction(error) && coordinator.failure === undefined) return errorReply(error);
         throw error;
@@ -256,7 +264,7 @@ class SpreadScript implements ScriptHost {
     this.#hasSent = true;
     try {
       const deferred = new DeferredCommand(this.#parts, command, this.#work.found);
-      return await replyOf(client, (reply) => {
+      return await captureReply(client, (reply) => {
         const isIgnored = command.spec.name === "EVENT.PUBLISH" && ignoresReceipts(script);
         if (isIgnored && coordinator.isLocked) return deferred.blindly(reply);
         return isOfMeta && coordinator.isLocked ? deferred.foresee(reply) : deferred.queue(reply);
@@ -269,7 +277,7 @@ class SpreadScript implements ScriptHost {
 }
 
 function isSent(command: CountedCommand): boolean {
-  const place = placeOf(command);
+  const place = routeOfCommand(command);
   return place === "keyspace" || place === "map" || place === "meta";
 }
 

@@ -8,23 +8,26 @@ import type { Shards } from "../../../sharding/shards.ts";
 import { isRemoteTopic } from "../../../sharding/topics/shared-places.ts";
 import type { Coordinator } from "../../../sharding/transactions/coordinator.ts";
 import type { RespClient, SentCommand } from "../command.ts";
-import { isWord } from "../commands/arguments.ts";
+import { isKeyword } from "../commands/arguments.ts";
 
 /** The fields of the routing context (parts.ts) that this file uses. */
-interface Parts {
+interface TopicRoutingContext {
   readonly client: RespClient;
   readonly shards: Shards;
   readonly coordinator: Coordinator;
   readonly changesTree: boolean;
 }
 
-const ofTopics = new Set(["EVENT.PUBLISH", "EVENT.CANCEL", "EVENT.RESCHEDULE"]);
-const ofDeliveries = new Set(["EVENT.ACK", "EVENT.NACK", "EVENT.POSTPONE"]);
+const topicCommands = new Set(["EVENT.PUBLISH", "EVENT.CANCEL", "EVENT.RESCHEDULE"]);
+const deliveryCommands = new Set(["EVENT.ACK", "EVENT.NACK", "EVENT.POSTPONE"]);
 
 /**
  * Returns the shard of the command's topic, or undefined if the meta shard must route the command.
  */
-export function shardOfTopic(parts: Parts, { spec, args }: SentCommand): number | undefined {
+export function shardOfTopic(
+  parts: TopicRoutingContext,
+  { spec, args }: SentCommand,
+): number | undefined {
   const { shards, coordinator, client } = parts;
   if (coordinator.isOpen) return undefined;
   const ofTopic = (): number => {
@@ -52,7 +55,10 @@ export function shardOfTopic(parts: Parts, { spec, args }: SentCommand): number 
 /**
  * Whether this consumer command runs in the client's process, which follows the topic if it moves.
  */
-export function consumesHere({ shards }: Parts, { spec: { name } }: SentCommand): boolean {
+export function isLocalConsumerCommand(
+  { shards }: TopicRoutingContext,
+  { spec: { name } }: SentCommand,
+): boolean {
   if (name === "EVENT.TAKE") return !shards.topics.places.runsEarlierRelease(META_SHARD);
   return name === "EVENT.SUBSCRIBE" || name === "EVENT.UNSUBSCRIBE";
 }
@@ -64,26 +70,30 @@ function mayBeAudited({ spec: { name }, args }: Omit<SentCommand, "name">): bool
 
 /** Whether the command changes events and can be part of a transaction. */
 export function changesEvents({ spec: { name } }: SentCommand): boolean {
-  return ofTopics.has(name) || ofDeliveries.has(name);
+  return topicCommands.has(name) || deliveryCommands.has(name);
 }
 
 /** Returns the shard on which an event change could run as part of a single operation. */
-export function shardOfChange(
+export function shardOfEventChange(
   topics: Shards["topics"],
   { spec, args }: SentCommand,
   namespaceId: number | undefined,
 ): number {
   if (topics.places.isUpgrading) return META_SHARD;
-  if (ofDeliveries.has(spec.name)) return topics.ownerOfDelivery(String(args[0]));
+  if (deliveryCommands.has(spec.name)) return topics.ownerOfDelivery(String(args[0]));
   return namespaceId === undefined ? META_SHARD : topics.ownerOf(namespaceId, String(args[0]));
 }
 
 /** Whether an event change can run in a single operation on this shard now. */
-export function canChangeHere({ router, session }: RespClient, command: SentCommand): boolean {
+export function canChangeEventsLocally(
+  { router, session }: RespClient,
+  command: SentCommand,
+): boolean {
   const { spec, args } = command;
   const { topics, links } = must(router?.shards);
-  if (ofDeliveries.has(spec.name)) {
-    const ids = spec.name === "EVENT.ACK" && !isWord(args[1], "RESULT") ? args : args.slice(0, 1);
+  if (deliveryCommands.has(spec.name)) {
+    const ids =
+      spec.name === "EVENT.ACK" && !isKeyword(args[1], "RESULT") ? args : args.slice(0, 1);
     return !ids.some((id) => topics.isDeliveryAway(String(id)));
   }
   if (links.own !== META_SHARD && mayBeAudited(command)) return false;
@@ -92,7 +102,7 @@ export function canChangeHere({ router, session }: RespClient, command: SentComm
 }
 
 /** Whether a command of the open transaction runs as a DeferredCommand. */
-export function isDeferred(parts: Parts, command: SentCommand): boolean {
+export function isDeferredToCommit(parts: TopicRoutingContext, command: SentCommand): boolean {
   const {
     shards: { topics },
     coordinator,
@@ -104,7 +114,7 @@ export function isDeferred(parts: Parts, command: SentCommand): boolean {
   const id = coordinator.idOf(client.session.namespaceName);
   const name = String(command.args[0]);
   const topic = id === undefined ? undefined : topics.places.find(id, name);
-  if (ofTopics.has(command.spec.name)) return topic !== undefined && isRemoteTopic(topic);
+  if (topicCommands.has(command.spec.name)) return topic !== undefined && isRemoteTopic(topic);
   return true;
 }
 
@@ -112,7 +122,7 @@ export function isDeferred(parts: Parts, command: SentCommand): boolean {
  * Moves the commands' topics to the meta shard during a rolling upgrade, because the previous
  * release sends transactional changes there. Returns a promise if a move is needed.
  */
-export function fetchTopics(
+export function moveTopicsToMetaShard(
   { router, session }: RespClient,
   commands: readonly SentCommand[],
 ): Promise<unknown> | undefined {
@@ -121,7 +131,8 @@ export function fetchTopics(
   if (placer === undefined || !places.isUpgrading) return undefined;
   const id = orUndefined(() => session.namespace.id);
   const topics = commands.filter(changesEvents).flatMap(({ spec, args }) => {
-    if (ofTopics.has(spec.name)) return id === undefined ? [] : places.find(id, String(args[0]));
+    if (topicCommands.has(spec.name))
+      return id === undefined ? [] : places.find(id, String(args[0]));
     return args.map((each) => places.byId(unverifiedDeliveryOrigin(String(each))?.topicId ?? 0));
   });
   const away = topics.flatMap((topic) => (topic && isRemoteTopic(topic) ? topic : []));

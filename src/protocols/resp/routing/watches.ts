@@ -7,19 +7,19 @@ import type { Key } from "../../../base/key.ts";
 import { runPerShard } from "../../../sharding/keys/several-keys.ts";
 import type { LockPlan } from "../../../sharding/keys/several-keys.ts";
 import type { SentCommand } from "../command.ts";
-import type { Parts } from "./parts.ts";
+import type { RoutingContext } from "./parts.ts";
 import { firstError } from "./read-reply.ts";
-import type { RemoteGuest } from "./remote-guest.ts";
+import type { SessionProxy } from "./remote-guest.ts";
 
 const unwatch = { name: Buffer.from("unwatch"), args: [] };
 
 export class Watches {
-  readonly #parts: Parts;
-  readonly #guests = new Map<number, RemoteGuest>();
+  readonly #parts: RoutingContext;
+  readonly #sessions = new Map<number, SessionProxy>();
   #keys: (readonly [namespaceId: number, keys: readonly Key[]])[] = [];
   #mapVersion = 0;
 
-  constructor(parts: Parts) {
+  constructor(parts: RoutingContext) {
     this.#parts = parts;
   }
 
@@ -33,7 +33,7 @@ export class Watches {
   get areLost(): boolean {
     if (this.#keys.length === 0) return false;
     const hasMoved = this.#mapVersion !== this.#parts.coordinator.map.version;
-    return hasMoved || [...this.#guests.values()].some(({ isLost }) => isLost);
+    return hasMoved || [...this.#sessions.values()].some(({ isLost }) => isLost);
   }
 
   /** Runs WATCH on the shards of its keys, and resolves with the reply. */
@@ -49,8 +49,8 @@ export class Watches {
     };
     const replies = await runPerShard(coordinator, items, async (shard, args) => {
       await parts.links.whenUp(shard);
-      if (shard !== parts.links.own && !this.#guests.has(shard)) {
-        this.#guests.set(shard, parts.forwarder.guestOn(shard));
+      if (shard !== parts.links.own && !this.#sessions.has(shard)) {
+        this.#sessions.set(shard, parts.forwarder.guestOn(shard));
       }
       return parts.part(shard, { ...command, args });
     });
@@ -64,11 +64,11 @@ export class Watches {
 
   /** Clears the watches on all shards except `but`, where EXEC has already cleared them. */
   clear(but?: number): void {
-    for (const [shard, guest] of this.#guests) {
+    for (const [shard, guest] of this.#sessions) {
       if (shard === but || guest.isLost) continue;
       this.#parts.forwarder.ask(shard, unwatch, "parts").catch(() => {});
     }
-    this.#guests.clear();
+    this.#sessions.clear();
     this.#keys = [];
     this.#parts.client.session.unwatch();
   }

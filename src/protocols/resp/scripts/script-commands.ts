@@ -7,7 +7,7 @@ import { bufferView } from "../../../base/buffer-view.ts";
 import { tooManyItemsError } from "../../../engine/operations/item-limit.ts";
 import type { ScriptHost } from "../../../engine/scripts/redis-library.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
-import { accessDenial, refuse } from "../access.ts";
+import { accessDenial, denyAccess } from "../access.ts";
 import { admitInScript } from "../admit-command.ts";
 import { countItems } from "../command-keys.ts";
 import { mayWrite } from "../command-writes.ts";
@@ -18,9 +18,9 @@ import { errorText, ReplyError, TransactionError } from "../reply-error.ts";
 import { ReplyWriter } from "../reply-writer.ts";
 import type { RespVersion } from "../reply-writer.ts";
 import { checkIsLocal } from "../routing/script-places.ts";
-import type { Declared } from "../routing/script-places.ts";
+import type { DeclaredKeys } from "../routing/script-places.ts";
 import { runCommand } from "../run-command.ts";
-import { withSecondWord } from "../subcommands.ts";
+import { resolveSubcommand } from "../subcommands.ts";
 import { failsTransaction } from "../transaction-failure.ts";
 import { replyToLua } from "./reply-to-lua.ts";
 
@@ -47,7 +47,7 @@ const names = new Map<string, Buffer>();
 
 export class ScriptCommands implements ScriptHost {
   readonly #client: RespClient;
-  readonly #declared: Declared;
+  readonly #declared: DeclaredKeys;
   readonly #isReadOnly: boolean;
 
   constructor(client: RespClient, keys: readonly string[], isReadOnly: boolean) {
@@ -80,7 +80,7 @@ export class ScriptCommands implements ScriptHost {
     const command = this.#parse(words);
     if (command === undefined) return undefined;
     const { spec, args } = command;
-    const named = withSecondWord(spec, args);
+    const named = resolveSubcommand(spec, args);
     if (!hasArity(named, words.length) || !isAllowedInScripts(named)) return undefined;
     return accessDenial(this.#client, spec, args) === undefined ? command : undefined;
   }
@@ -105,7 +105,7 @@ export class ScriptCommands implements ScriptHost {
     if (known === undefined && names.size < NAMES_MAX) names.set(name.toString("latin1"), name);
     const args = new Array<Buffer>(words.length - 1);
     for (let at = 1; at < words.length; at++) args[at - 1] = bytesOf(words[at] as string);
-    const named = withSecondWord(spec, args);
+    const named = resolveSubcommand(spec, args);
     if (named.subcommands !== undefined && args.length > 0) return undefined;
     return { name, spec, args, counts: clients.stats.of(named.name), isOfScript: true };
   }
@@ -128,7 +128,7 @@ export class ScriptCommands implements ScriptHost {
   #check(command: CountedCommand): void {
     const client = this.#client;
     const { spec, args } = command;
-    const named = withSecondWord(spec, args);
+    const named = resolveSubcommand(spec, args);
     if (!hasArity(named, args.length + 1)) {
       throw new ReplyError("ERR Wrong number of args calling Redis command from script");
     }
@@ -136,7 +136,7 @@ export class ScriptCommands implements ScriptHost {
       throw new ReplyError("ERR This Redis command is not allowed from script");
     }
     const denial = accessDenial(client, spec, args);
-    if (denial !== undefined) refuse(client, denial, "lua");
+    if (denial !== undefined) denyAccess(client, denial, "lua");
     if (this.#isReadOnly && mayWrite(command)) {
       throw new ReplyError("ERR Write commands are not allowed from read-only scripts.");
     }

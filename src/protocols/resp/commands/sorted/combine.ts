@@ -10,23 +10,23 @@ import type { Combination, ScoredSource } from "../../../../models/keys/sorted/c
 import { parseScore } from "../../../../models/keys/sorted/scores.ts";
 import { storeSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { ReadView } from "../../../../store/base-tree.ts";
-import { countedKeys } from "../../command-keys.ts";
+import { numKeysSpec } from "../../command-keys.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { family, firstKey, integerAt, isWord, keyAt } from "../arguments.ts";
+import { defineCommands, firstKey, integerAt, isKeyword, keyAt } from "../arguments.ts";
 import { cardinalityLimit, countUpTo } from "../member-arguments.ts";
-import { writeEntries } from "./replies.ts";
+import { writeScoredMembers } from "./replies.ts";
 
-const reads = { arity: -3, flags: ["readonly", "movablekeys"], ...countedKeys(1) } as const;
+const reads = { arity: -3, flags: ["readonly", "movablekeys"], ...numKeysSpec(1) } as const;
 const stores = {
   arity: -4,
   flags: ["write", "denyoom", "movablekeys"],
   keys: firstKey,
-  ...countedKeys(2, [0]),
+  ...numKeysSpec(2, [0]),
 } as const;
 
-export const sortedCombineCommands = family(
+export const sortedCombineCommands = defineCommands(
   { group: "sorted-set" },
   {
     zunion: {
@@ -78,7 +78,7 @@ function reading(operation: SetOperation): CommandHandler {
   return ({ session }, args, reply) => {
     const sources = sourcesOf(session.view(), session.keys(), { name: `z${operation}`, args });
     const combination = withOptions({ operation, sources }, args, true);
-    writeEntries(reply, combineSorted(combination), combination.withScores);
+    writeScoredMembers(reply, combineSorted(combination), combination.withScores);
   };
 }
 
@@ -123,12 +123,12 @@ function withOptions(
   let aggregate: Combination["aggregate"];
   let withScores = false;
   for (let at = 1 + sources.length; at < args.length; at++) {
-    if (allowsScores && isWord(args[at], "WITHSCORES")) withScores = true;
+    if (allowsScores && isKeyword(args[at], "WITHSCORES")) withScores = true;
     else if (operation === "diff") throw syntaxError();
-    else if (at + sources.length < args.length && isWord(args[at], "WEIGHTS")) {
+    else if (at + sources.length < args.length && isKeyword(args[at], "WEIGHTS")) {
       weights = sources.map(() => parseScore(keyAt(args, ++at)));
       if (weights.some(Number.isNaN)) throw new ReplyError("ERR weight value is not a float");
-    } else if (at + 1 < args.length && isWord(args[at], "AGGREGATE")) {
+    } else if (at + 1 < args.length && isKeyword(args[at], "AGGREGATE")) {
       const word = keyAt(args, ++at).toLowerCase();
       if (word !== "sum" && word !== "min" && word !== "max") throw syntaxError();
       aggregate = word;

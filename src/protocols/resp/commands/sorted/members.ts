@@ -8,26 +8,26 @@ import type { CommandHandler, RespClient } from "../../command.ts";
 import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import {
-  family,
+  defineCommands,
   firstKey,
-  isWord,
+  isKeyword,
   keyAt,
   keysFrom,
-  readFast,
-  readSlow,
-  removeFast,
-  writeFast,
+  fastReadFlags,
+  slowReadFlags,
+  fastRemoveFlags,
+  fastWriteFlags,
 } from "../arguments.ts";
-import { boundedSample, sampleCount } from "../member-arguments.ts";
-import { ifAllShort, scanElements, WHOLE_ELEMENTS_MAX } from "../scan.ts";
-import { sortedAt, writeEntries, writeScore } from "./replies.ts";
+import { checkedSampleCount, parseSampleCount } from "../member-arguments.ts";
+import { collectIfAllShort, scanElements, SINGLE_PAGE_ELEMENTS_MAX } from "../scan.ts";
+import { readSortedSetArgument, writeScoredMembers, writeScore } from "./replies.ts";
 
-export const sortedMemberCommands = family(
+export const sortedMemberCommands = defineCommands(
   { group: "sorted-set", keys: firstKey },
   {
     zadd: {
       arity: -4,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "1.2.0",
       summary: "Adds members, or changes their scores",
       itemArguments: 2,
@@ -35,63 +35,63 @@ export const sortedMemberCommands = family(
     },
     zincrby: {
       arity: 4,
-      flags: writeFast,
+      flags: fastWriteFlags,
       since: "1.2.0",
       summary: "Adds to the score of a member",
       run: adding(["INCR"]),
     },
     zrem: {
       arity: -3,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "1.2.0",
       summary: "Removes members and returns how many of them existed",
       run: zrem,
     },
     zcard: {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "1.2.0",
       summary: "Counts the members of a sorted set",
-      run: (client, args, reply) => reply.integer(sortedAt(client, args)?.size ?? 0),
+      run: (client, args, reply) => reply.integer(readSortedSetArgument(client, args)?.size ?? 0),
     },
     zscore: {
       arity: 3,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "1.2.0",
       summary: "Returns the score of a member",
       run: zscore,
     },
     zmscore: {
       arity: -3,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "6.2.0",
       summary: "Returns the scores of several members",
       run: zmscore,
     },
     zrank: {
       arity: -3,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "2.0.0",
       summary: "Returns the position of a member, from the lowest score",
       run: ranking("zrank"),
     },
     zrevrank: {
       arity: -3,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "2.0.0",
       summary: "Returns the position of a member, from the highest score",
       run: ranking("zrevrank"),
     },
     zrandmember: {
       arity: -2,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "6.2.0",
       summary: "Returns random members",
       run: zrandmember,
     },
     zscan: {
       arity: -3,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "2.8.0",
       summary: "Iterates over a sorted set; returns some members and a cursor",
       run: zscan,
@@ -107,7 +107,7 @@ function adding(implied: readonly AddOption[]): CommandHandler {
     const options = [...implied];
     let at = 1;
     for (; at < args.length; at++) {
-      const option = addOptions.find((word) => isWord(args[at], word));
+      const option = addOptions.find((word) => isKeyword(args[at], word));
       if (option === undefined) break;
       options.push(option);
     }
@@ -154,11 +154,11 @@ function zrem({ session }: RespClient, args: readonly Buffer[], reply: ReplyWrit
 }
 
 function zscore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  writeScore(reply, sortedAt(client, args)?.scoreOf(keyAt(args, 1)));
+  writeScore(reply, readSortedSetArgument(client, args)?.scoreOf(keyAt(args, 1)));
 }
 
 function zmscore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const set = sortedAt(client, args);
+  const set = readSortedSetArgument(client, args);
   reply.array(args.length - 1);
   for (const member of keysFrom(args, 1)) writeScore(reply, set?.scoreOf(member));
 }
@@ -166,10 +166,10 @@ function zmscore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter
 /** Returns the handler of ZRANK or ZREVRANK, which supports the WITHSCORE option of Redis 7.2. */
 function ranking(name: "zrank" | "zrevrank"): CommandHandler {
   return (client, args, reply) => {
-    const withScore = isWord(args[2], "WITHSCORE");
+    const withScore = isKeyword(args[2], "WITHSCORE");
     if (args.length > (withScore ? 3 : 2)) throw arityError(name);
     const member = keyAt(args, 1);
-    const set = sortedAt(client, args);
+    const set = readSortedSetArgument(client, args);
     const score = set?.scoreOf(member);
     if (!set || score === undefined) return withScore ? reply.nullArray() : reply.null();
     const rank = set.rankOf(set.boundAt({ member, score }, "before"));
@@ -180,23 +180,24 @@ function ranking(name: "zrank" | "zrevrank"): CommandHandler {
 }
 
 function zrandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const count = args.length > 1 ? sampleCount(args, "WITHSCORES") : 1;
+  const count = args.length > 1 ? parseSampleCount(args, "WITHSCORES") : 1;
   const { random } = client.session;
-  const entries = sortedAt(client, args)?.sample(boundedSample(count), random) ?? [];
-  if (args.length > 1) writeEntries(reply, entries, args.length === 3);
+  const entries =
+    readSortedSetArgument(client, args)?.sample(checkedSampleCount(count), random) ?? [];
+  if (args.length > 1) writeScoredMembers(reply, entries, args.length === 3);
   else if (entries[0] === undefined) reply.null();
   else reply.binary(entries[0].member);
 }
 
 function zscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { cursor, items } = scanElements<Scored>(client, args, () => {
-    const set = sortedAt(client, args);
+    const set = readSortedSetArgument(client, args);
     return (
       set && {
         nameOf: ({ member }) => member,
         page: (from, limit) => {
-          if (set.size > WHOLE_ELEMENTS_MAX || from !== "") return set.page(from, limit);
-          const all = ifAllShort(set.all(), ({ member }) => member.length);
+          if (set.size > SINGLE_PAGE_ELEMENTS_MAX || from !== "") return set.page(from, limit);
+          const all = collectIfAllShort(set.all(), ({ member }) => member.length);
           return all ? { items: all, next: undefined } : set.page(from, limit);
         },
       }

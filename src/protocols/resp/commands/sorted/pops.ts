@@ -4,17 +4,24 @@ import { keyTypes } from "../../../../models/keys/header.ts";
 import type { Scored } from "../../../../models/keys/sorted/sorted-set.ts";
 import { popFromSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { SortedPop } from "../../../../models/keys/sorted/sorted-sets.ts";
-import { countedKeys } from "../../command-keys.ts";
+import { numKeysSpec } from "../../command-keys.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { family, firstKey, isWord, keyAt, keysFrom, removeFast } from "../arguments.ts";
-import { firstResult, takeOrWait, timeoutAt } from "../blocking.ts";
-import { multiPopArguments, popCount } from "../member-arguments.ts";
-import { writeEntries, writeEntry } from "./replies.ts";
+import {
+  defineCommands,
+  firstKey,
+  isKeyword,
+  keyAt,
+  keysFrom,
+  fastRemoveFlags,
+} from "../arguments.ts";
+import { firstResult, replyOrBlock, timeoutAt } from "../blocking.ts";
+import { multiPopArguments, parsePopCount } from "../member-arguments.ts";
+import { writeScoredMembers, writeScoredMember } from "./replies.ts";
 
 const type = keyTypes.zset;
-const plain = { arity: -2, flags: removeFast, keys: firstKey, since: "5.0.0" };
+const plain = { arity: -2, flags: fastRemoveFlags, keys: firstKey, since: "5.0.0" };
 const blocking = {
   arity: -3,
   flags: ["write", "noscript", "blocking", "fast"],
@@ -22,7 +29,7 @@ const blocking = {
   since: "5.0.0",
 } as const;
 
-export const sortedPopCommands = family(
+export const sortedPopCommands = defineCommands(
   { group: "sorted-set" },
   {
     zpopmin: { ...plain, summary: "Removes and returns the lowest members", run: pop("min") },
@@ -32,7 +39,7 @@ export const sortedPopCommands = family(
     zmpop: {
       arity: -4,
       flags: ["write", "movablekeys"],
-      ...countedKeys(1),
+      ...numKeysSpec(1),
       since: "7.0.0",
       summary: "Removes and returns members of the first sorted set that has some",
       run: (client, args, reply) => {
@@ -43,12 +50,12 @@ export const sortedPopCommands = family(
     bzmpop: {
       arity: -5,
       flags: ["write", "blocking", "movablekeys"],
-      ...countedKeys(2),
+      ...numKeysSpec(2),
       since: "7.0.0",
       summary: "ZMPOP that waits for one of the keys",
       run: (client, args, reply) => {
         const command = multiPop(client, args.slice(1), reply);
-        return takeOrWait(client, args, { ...command, type, timeoutMs: timeoutAt(args, 0) });
+        return replyOrBlock(client, args, { ...command, type, timeoutMs: timeoutAt(args, 0) });
       },
     },
   },
@@ -68,17 +75,17 @@ function popFrom({ session }: RespClient, request: SortedPop): Popped | undefine
 function pop(end: SortedPop["end"]): CommandHandler {
   return (client, args, reply) => {
     if (args.length > 2) throw syntaxError();
-    const request = { key: keyAt(args, 0), end, count: popCount(args) };
+    const request = { key: keyAt(args, 0), end, count: parsePopCount(args) };
     const entries = popFrom(client, request)?.entries ?? [];
-    if (args.length === 2) return writeEntries(reply, entries, true);
+    if (args.length === 2) return writeScoredMembers(reply, entries, true);
     reply.array(2 * entries.length);
-    for (const entry of entries) writeEntry(reply, entry);
+    for (const entry of entries) writeScoredMember(reply, entry);
   };
 }
 
 function bpop(end: SortedPop["end"]): CommandHandler {
   return (client, args, reply) => {
-    return takeOrWait(client, args, {
+    return replyOrBlock(client, args, {
       keys: keysFrom(args.slice(0, -1), 0),
       type,
       timeoutMs: timeoutAt(args, args.length - 1),
@@ -87,7 +94,7 @@ function bpop(end: SortedPop["end"]): CommandHandler {
         if (popped === undefined) return reply.nullArray();
         reply.array(3);
         reply.binary(popped.key);
-        for (const entry of popped.entries) writeEntry(reply, entry);
+        for (const entry of popped.entries) writeScoredMember(reply, entry);
       },
     });
   };
@@ -105,14 +112,14 @@ function multiPop(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
       reply.array(popped.entries.length);
       for (const entry of popped.entries) {
         reply.array(2);
-        writeEntry(reply, entry);
+        writeScoredMember(reply, entry);
       }
     },
   };
 }
 
 function endAt(args: readonly Buffer[], at: number): SortedPop["end"] {
-  if (isWord(args[at], "MIN")) return "min";
-  if (isWord(args[at], "MAX")) return "max";
+  if (isKeyword(args[at], "MIN")) return "min";
+  if (isKeyword(args[at], "MAX")) return "max";
   throw syntaxError();
 }

@@ -18,67 +18,67 @@ import type { CommandHandler, RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import {
-  family,
+  defineCommands,
   firstKey,
   firstTwoKeys,
   integerAt,
-  isWord,
+  isKeyword,
   keyAt,
-  readFast,
-  readSlow,
-  removeSlow,
-  writeSlow,
+  fastReadFlags,
+  slowReadFlags,
+  slowRemoveFlags,
+  slowWriteFlags,
 } from "../arguments.ts";
-import { sortedAt, writeEntries } from "./replies.ts";
+import { readSortedSetArgument, writeScoredMembers } from "./replies.ts";
 
-export const sortedRangeCommands = family(
+export const sortedRangeCommands = defineCommands(
   { group: "sorted-set", keys: firstKey },
   {
     zrange: {
       arity: -4,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "1.2.0",
       summary: "Returns a range of members by position, score or name",
       run: reading({}),
     },
     zrevrange: {
       arity: -4,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "1.2.0",
       summary: "Returns members by position, from the highest score",
       run: reading({ by: "rank", reverse: true }),
     },
     zrangebyscore: {
       arity: -4,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "1.0.5",
       summary: "Returns the members with a range of scores",
       run: reading({ by: "score", reverse: false }),
     },
     zrevrangebyscore: {
       arity: -4,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "2.2.0",
       summary: "Returns the members with a range of scores, in reverse",
       run: reading({ by: "score", reverse: true }),
     },
     zrangebylex: {
       arity: -4,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "2.8.9",
       summary: "Returns the members with a range of names",
       run: reading({ by: "lex", reverse: false }),
     },
     zrevrangebylex: {
       arity: -4,
-      flags: readSlow,
+      flags: slowReadFlags,
       since: "2.8.9",
       summary: "Returns the members with a range of names, in reverse",
       run: reading({ by: "lex", reverse: true }),
     },
     zrangestore: {
       arity: -5,
-      flags: writeSlow,
+      flags: slowWriteFlags,
       since: "6.2.0",
       summary: "Stores a range of members",
       keys: firstTwoKeys,
@@ -86,35 +86,35 @@ export const sortedRangeCommands = family(
     },
     zcount: {
       arity: 4,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "2.0.0",
       summary: "Counts the members with a range of scores",
       run: counting("score"),
     },
     zlexcount: {
       arity: 4,
-      flags: readFast,
+      flags: fastReadFlags,
       since: "2.8.9",
       summary: "Counts the members with a range of names",
       run: counting("lex"),
     },
     zremrangebyrank: {
       arity: 4,
-      flags: removeSlow,
+      flags: slowRemoveFlags,
       since: "2.0.0",
       summary: "Removes members by position",
       run: removing("rank"),
     },
     zremrangebyscore: {
       arity: 4,
-      flags: removeSlow,
+      flags: slowRemoveFlags,
       since: "1.2.0",
       summary: "Removes the members with a range of scores",
       run: removing("score"),
     },
     zremrangebylex: {
       arity: 4,
-      flags: removeSlow,
+      flags: slowRemoveFlags,
       since: "2.8.9",
       summary: "Removes the members with a range of names",
       run: removing("lex"),
@@ -132,7 +132,11 @@ interface Form {
 function reading(form: Form): CommandHandler {
   return (client, args, reply) => {
     const query = queryOf(args, form);
-    writeEntries(reply, sortedRange(sortedAt(client, args), query), query.withScores);
+    writeScoredMembers(
+      reply,
+      sortedRange(readSortedSetArgument(client, args), query),
+      query.withScores,
+    );
   };
 }
 
@@ -149,7 +153,7 @@ function zrangestore({ session }: RespClient, args: readonly Buffer[], reply: Re
 function counting(by: ValueRange["by"]): CommandHandler {
   return (client, args, reply) => {
     const range = valueRangeOf(args, by, false);
-    const set = sortedAt(client, args);
+    const set = readSortedSetArgument(client, args);
     reply.integer(set?.countIn(placesOf(set, range)) ?? 0);
   };
 }
@@ -168,11 +172,11 @@ function queryOf(args: readonly Buffer[], form: Form): RangeQuery & { withScores
   let offset = 0;
   let count = -1;
   for (let at = 3; at < args.length; at++) {
-    if (form.stores !== true && isWord(args[at], "WITHSCORES")) withScores = true;
-    else if (reverse === undefined && isWord(args[at], "REV")) reverse = true;
-    else if (by === undefined && isWord(args[at], "BYSCORE")) by = "score";
-    else if (by === undefined && isWord(args[at], "BYLEX")) by = "lex";
-    else if (at + 2 < args.length && isWord(args[at], "LIMIT")) {
+    if (form.stores !== true && isKeyword(args[at], "WITHSCORES")) withScores = true;
+    else if (reverse === undefined && isKeyword(args[at], "REV")) reverse = true;
+    else if (by === undefined && isKeyword(args[at], "BYSCORE")) by = "score";
+    else if (by === undefined && isKeyword(args[at], "BYLEX")) by = "lex";
+    else if (at + 2 < args.length && isKeyword(args[at], "LIMIT")) {
       offset = integerAt(args, ++at);
       count = integerAt(args, ++at);
     } else throw syntaxError();

@@ -7,7 +7,10 @@ import type { ReplyWriter } from "../../reply-writer.ts";
 import { keyAt } from "../arguments.ts";
 
 /** Returns the sorted set whose key is the first argument. */
-export function sortedAt({ session }: RespClient, args: readonly Buffer[]): SortedSet | undefined {
+export function readSortedSetArgument(
+  { session }: RespClient,
+  args: readonly Buffer[],
+): SortedSet | undefined {
   return readSorted(session.view(), session.keys(), keyAt(args, 0));
 }
 
@@ -17,13 +20,13 @@ export function writeScore(reply: ReplyWriter, score: number | undefined): void 
 }
 
 /** Writes a member and its score as two separate elements. */
-export function writeEntry(reply: ReplyWriter, { member, score }: Scored): void {
+export function writeScoredMember(reply: ReplyWriter, { member, score }: Scored): void {
   reply.binary(member);
   writeScore(reply, score);
 }
 
 /** Writes members and, optionally, scores. RESP3 nests each pair, while RESP2 uses a flat array. */
-export function writeEntries(
+export function writeScoredMembers(
   reply: ReplyWriter,
   entries: readonly Scored[],
   withScores: boolean,
@@ -32,7 +35,7 @@ export function writeEntries(
   reply.array(withScores && !isPaired ? 2 * entries.length : entries.length);
   for (const entry of entries) {
     if (isPaired) reply.array(2);
-    if (withScores) writeEntry(reply, entry);
+    if (withScores) writeScoredMember(reply, entry);
     else reply.binary(entry.member);
   }
 }

@@ -14,62 +14,67 @@ import type { CommandHandler, RespClient } from "../../command.ts";
 import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import {
-  family,
+  defineCommands,
   firstKey,
   integerAt,
-  isWord,
+  isKeyword,
   keyAt,
-  readFast,
-  readSlow,
-  removeFast,
-  removeSlow,
-  writeFast,
+  fastReadFlags,
+  slowReadFlags,
+  fastRemoveFlags,
+  slowRemoveFlags,
+  fastWriteFlags,
 } from "../arguments.ts";
 import {
-  boundAt,
+  rangeBoundAt,
   changeStream,
-  counterAt,
-  idAt,
-  idsFrom,
-  invalidId,
+  cappedIntegerAt,
+  streamIdAt,
+  streamIdsFrom,
+  throwInvalidStreamId,
   readStream,
-  writeEntries,
+  writeStreamEntries,
 } from "./stream-arguments.ts";
 
 /** The maximum number of blocks that approximate trimming removes if no LIMIT is given. */
 const TRIMMED_BLOCKS_MAX = 100;
 
-export const streamEntryCommands = family(
+export const streamEntryCommands = defineCommands(
   { group: "stream", keys: firstKey, since: "5.0.0" },
   {
     xadd: {
       arity: -5,
       itemArguments: 2,
-      flags: writeFast,
+      flags: fastWriteFlags,
       summary: "Appends an entry and returns its id",
       run: xadd,
     },
     xlen: {
       arity: 2,
-      flags: readFast,
+      flags: fastReadFlags,
       summary: "Returns the number of entries",
       run: (client, args, reply) => reply.integer(readStream(client, keyAt(args, 0))?.length ?? 0),
     },
     xrange: {
       arity: -4,
-      flags: readSlow,
+      flags: slowReadFlags,
       summary: "Returns the entries in a range of ids",
       run: listing({ reverse: false }),
     },
     xrevrange: {
       arity: -4,
-      flags: readSlow,
+      flags: slowReadFlags,
       summary: "Returns the entries in a range of ids, newest first",
       run: listing({ reverse: true }),
     },
-    xdel: { arity: -3, flags: removeFast, summary: "Removes entries by id", run: xdel },
-    xtrim: { arity: -4, flags: removeSlow, summary: "Removes the oldest entries", run: xtrim },
-    xsetid: { arity: -3, flags: writeFast, summary: "Sets the last id of a stream", run: xsetid },
+    xdel: { arity: -3, flags: fastRemoveFlags, summary: "Removes entries by id", run: xdel },
+    xtrim: { arity: -4, flags: slowRemoveFlags, summary: "Removes the oldest entries", run: xtrim },
+    xsetid: {
+      arity: -3,
+      flags: fastWriteFlags,
+      summary: "Sets the last id of a stream",
+      run: xsetid,
+    },
   },
 );
 
@@ -91,7 +96,9 @@ function xadd(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
 function newIdAt(args: readonly Buffer[], at: number): Key | undefined {
   const text = keyAt(args, at);
   if (text === "*") return undefined;
-  return text.endsWith("-*") ? (parsePart(text.slice(0, -2)) ?? invalidId()) : idAt(args, at);
+  return text.endsWith("-*")
+    ? (parsePart(text.slice(0, -2)) ?? throwInvalidStreamId())
+    : streamIdAt(args, at);
 }
 
 function xtrim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -119,16 +126,16 @@ function parseOptions(args: readonly Buffer[]): Options {
   let onlyIfExists = false;
   for (let at = 1; ; at++) {
     const word = at + 1 < args.length ? args[at] : undefined;
-    const isLength = isWord(word, "MAXLEN");
-    if (isLength || isWord(word, "MINID")) {
+    const isLength = isKeyword(word, "MAXLEN");
+    if (isLength || isKeyword(word, "MINID")) {
       if (rule) throw misuse("MAXLEN and MINID options at the same time are not compatible");
       const sign = at + 2 < args.length ? args[at + 1] : undefined;
-      const isApproximate = isWord(sign, "~");
-      at += isApproximate || isWord(sign, "=") ? 2 : 1;
+      const isApproximate = isKeyword(sign, "~");
+      at += isApproximate || isKeyword(sign, "=") ? 2 : 1;
       const maxLength = isLength ? amountAt(args, at, "MAXLEN") : Number.POSITIVE_INFINITY;
-      rule = { maxLength, minId: isLength ? lowestId : idAt(args, at), isApproximate };
-    } else if (isWord(word, "LIMIT")) limit = amountAt(args, ++at, "LIMIT");
-    else if (isWord(args[at], "NOMKSTREAM")) onlyIfExists = true;
+      rule = { maxLength, minId: isLength ? lowestId : streamIdAt(args, at), isApproximate };
+    } else if (isKeyword(word, "LIMIT")) limit = amountAt(args, ++at, "LIMIT");
+    else if (isKeyword(args[at], "NOMKSTREAM")) onlyIfExists = true;
     else return { rule, limit, onlyIfExists, next: at };
   }
 }
@@ -161,38 +168,38 @@ function misuse(text: string): ReplyError {
 
 function listing({ reverse }: { readonly reverse: boolean }): CommandHandler {
   return (client, args, reply) => {
-    const start = boundAt(args, reverse ? 2 : 1, "start");
-    const end = boundAt(args, reverse ? 1 : 2, "end");
+    const start = rangeBoundAt(args, reverse ? 2 : 1, "start");
+    const end = rangeBoundAt(args, reverse ? 1 : 2, "end");
     let count = Number.POSITIVE_INFINITY;
     for (let at = 3; at < args.length; at += 2) {
-      if (!isWord(args[at], "COUNT") || at + 1 === args.length) throw syntaxError();
+      if (!isKeyword(args[at], "COUNT") || at + 1 === args.length) throw syntaxError();
       count = integerAt(args, at + 1);
     }
     const stream = readStream(client, keyAt(args, 0));
     if (stream !== undefined && count <= 0) reply.nullArray();
-    else writeEntries(reply, stream?.range({ start, end, count, reverse }) ?? []);
+    else writeStreamEntries(reply, stream?.range({ start, end, count, reverse }) ?? []);
   };
 }
 
 function xdel(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const deleted = changeStream(client, keyAt(args, 0), (tx, stream) => {
-    return stream === undefined ? 0 : deleteEntries(tx, stream, idsFrom(args, 1));
+    return stream === undefined ? 0 : deleteEntries(tx, stream, streamIdsFrom(args, 1));
   });
   reply.integer(deleted);
 }
 
 function xsetid({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const key = keyAt(args, 0);
-  const id = idAt(args, 1);
+  const id = streamIdAt(args, 1);
   let entriesAdded: number | undefined;
   let maxDeletedId = lowestId;
   for (let at = 2; at < args.length; at += 2) {
     const word = at + 1 < args.length ? args[at] : undefined;
-    if (isWord(word, "ENTRIESADDED")) {
-      entriesAdded = counterAt(args, at + 1);
+    if (isKeyword(word, "ENTRIESADDED")) {
+      entriesAdded = cappedIntegerAt(args, at + 1);
       if (entriesAdded < 0) throw new ReplyError("ERR entries_added must be positive");
-    } else if (isWord(word, "MAXDELETEDID")) {
-      maxDeletedId = idAt(args, at + 1);
+    } else if (isKeyword(word, "MAXDELETEDID")) {
+      maxDeletedId = streamIdAt(args, at + 1);
       if (id < maxDeletedId) throw tooSmall("ID", "the provided max_deleted_entry_id");
     } else throw syntaxError();
   }

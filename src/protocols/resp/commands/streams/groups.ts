@@ -8,17 +8,29 @@ import { ReplyError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import { tooManyArguments, withSubcommands } from "../../subcommands.ts";
 import type { Subcommands } from "../../subcommands.ts";
-import { family, isWord, keyAt, removeSlow, writeSlow } from "../arguments.ts";
-import { changeStream, counterAt, groupIn, idAt, idOrEnd } from "./stream-arguments.ts";
+import { defineCommands, isKeyword, keyAt, slowRemoveFlags, slowWriteFlags } from "../arguments.ts";
+import {
+  changeStream,
+  cappedIntegerAt,
+  requireGroup,
+  streamIdAt,
+  parseIdOrExtreme,
+} from "./stream-arguments.ts";
 
 const keys = { first: 2, last: 2, step: 1 };
 
 const subcommands: Subcommands = {
-  create: { arity: -5, flags: writeSlow, keys, summary: "Creates a group", run: create },
-  setid: { arity: -5, flags: removeSlow, keys, summary: "Sets a group's position", run: setId },
+  create: { arity: -5, flags: slowWriteFlags, keys, summary: "Creates a group", run: create },
+  setid: {
+    arity: -5,
+    flags: slowRemoveFlags,
+    keys,
+    summary: "Sets a group's position",
+    run: setId,
+  },
   destroy: {
     arity: 4,
-    flags: removeSlow,
+    flags: slowRemoveFlags,
     keys,
     summary: "Removes a group",
     run: counting((tx, stream, args) => {
@@ -29,11 +41,11 @@ const subcommands: Subcommands = {
   },
   createconsumer: {
     arity: 5,
-    flags: writeSlow,
+    flags: slowWriteFlags,
     keys,
     summary: "Creates a consumer",
     run: counting((tx, stream, args) => {
-      const group = groupIn(stream, args);
+      const group = requireGroup(stream, args);
       const name = keyAt(args, 2);
       if (group.consumer(name) !== undefined) return 0;
       group.touchConsumer(tx, name);
@@ -42,21 +54,23 @@ const subcommands: Subcommands = {
   },
   delconsumer: {
     arity: 5,
-    flags: removeSlow,
+    flags: slowRemoveFlags,
     keys,
     summary: "Removes a consumer and its pending entries",
-    run: counting((tx, stream, args) => groupIn(stream, args).deleteConsumer(tx, keyAt(args, 2))),
+    run: counting((tx, stream, args) =>
+      requireGroup(stream, args).deleteConsumer(tx, keyAt(args, 2)),
+    ),
   },
 };
 
-export const streamGroupCommands = family(
+export const streamGroupCommands = defineCommands(
   { group: "stream", since: "5.0.0" },
   {
     xgroup: {
       ...withSubcommands("xgroup", subcommands),
       flags: [],
       keys,
-      writes: (args) => !isWord(args[0], "HELP"),
+      writes: (args) => !isKeyword(args[0], "HELP"),
       summary: "Manages the consumer groups of a stream",
     },
   },
@@ -78,7 +92,7 @@ function create({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
   const name = keyAt(args, 1);
   session.write((tx) => {
     const stream = makesStream ? Stream.open(tx, at, key) : (Stream.find(tx, at, key) ?? noKey());
-    const lastId = isWord(args[2], "$") ? stream.state.lastId : idAt(args, 2);
+    const lastId = isKeyword(args[2], "$") ? stream.state.lastId : streamIdAt(args, 2);
     if (ConsumerGroup.find(stream, name) !== undefined) {
       throw new ReplyError("BUSYGROUP Consumer Group name already exists");
     }
@@ -90,8 +104,10 @@ function create({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 function setId(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const { entriesRead } = parseOptions(args, "setid");
   changeStream(client, keyAt(args, 0), (tx, stream = noKey()) => {
-    const group = groupIn(stream, args);
-    group.state.lastId = isWord(args[2], "$") ? stream.state.lastId : idOrEnd(keyAt(args, 2));
+    const group = requireGroup(stream, args);
+    group.state.lastId = isKeyword(args[2], "$")
+      ? stream.state.lastId
+      : parseIdOrExtreme(keyAt(args, 2));
     group.state.entriesRead = entriesRead;
     group.save(tx, "xgroup-setid");
   });
@@ -101,12 +117,12 @@ function setId(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
 function parseOptions(args: readonly Buffer[], name: "create" | "setid") {
   const options = { makesStream: false, entriesRead: UNKNOWN };
   for (let at = 3; at < args.length; at++) {
-    if (isWord(args[at], "ENTRIESREAD") && at + 1 < args.length) {
-      options.entriesRead = counterAt(args, ++at);
+    if (isKeyword(args[at], "ENTRIESREAD") && at + 1 < args.length) {
+      options.entriesRead = cappedIntegerAt(args, ++at);
       if (options.entriesRead < UNKNOWN) {
         throw new ReplyError("ERR value for ENTRIESREAD must be positive or -1");
       }
-    } else if (name === "create" && isWord(args[at], "MKSTREAM")) options.makesStream = true;
+    } else if (name === "create" && isKeyword(args[at], "MKSTREAM")) options.makesStream = true;
     else throw tooManyArguments("xgroup", name);
   }
   return options;

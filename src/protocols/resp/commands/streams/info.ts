@@ -11,14 +11,14 @@ import type { CommandHandler } from "../../command.ts";
 import { ReplyError } from "../../reply-error.ts";
 import type { ReplyFields, ReplyValue } from "../../reply-writer.ts";
 import { tooManyArguments, withSubcommands } from "../../subcommands.ts";
-import { family, integerAt, isWord, keyAt, readSlow } from "../arguments.ts";
-import { entryValue, groupIn, readStream } from "./stream-arguments.ts";
+import { defineCommands, integerAt, isKeyword, keyAt, slowReadFlags } from "../arguments.ts";
+import { streamEntryReply, requireGroup, readStream } from "./stream-arguments.ts";
 
 /** The default COUNT of XINFO STREAM FULL. */
 const FULL_COUNT = 10;
 const keys = { first: 2, last: 2, step: 1 };
 
-export const streamInfoCommands = family(
+export const streamInfoCommands = defineCommands(
   { group: "stream", since: "5.0.0" },
   {
     xinfo: {
@@ -40,7 +40,7 @@ function describing(describe: (stream: Stream, args: readonly Buffer[]) => Reply
     if (stream === undefined) throw new ReplyError(noSuchKey);
     reply.value(describe(stream, args));
   };
-  return { flags: readSlow, keys, run };
+  return { flags: slowReadFlags, keys, run };
 }
 
 function streamInfo(stream: Stream, args: readonly Buffer[]): ReplyFields {
@@ -58,18 +58,18 @@ function streamInfo(stream: Stream, args: readonly Buffer[]): ReplyFields {
     "recorded-first-entry-id": idText(state.firstId),
   };
   const count = args.length === 1 ? 1 : fullCount(args);
-  const entries = stream.range({ ...allIds, count }).map(entryValue);
+  const entries = stream.range({ ...allIds, count }).map(streamEntryReply);
   if (args.length > 1) {
     return { ...common, entries, groups: groups.map((group) => fullGroupInfo(group, count)) };
   }
-  const last = entryValue(stream.lastEntry());
+  const last = streamEntryReply(stream.lastEntry());
   return { ...common, groups: groups.length, "first-entry": entries[0], "last-entry": last };
 }
 
 /** Parses `key FULL [COUNT count]` and returns the count. */
 function fullCount(args: readonly Buffer[]): number {
-  const hasCount = args.length === 4 && isWord(args[2], "COUNT");
-  const isValid = isWord(args[1], "FULL") && (hasCount || args.length === 2);
+  const hasCount = args.length === 4 && isKeyword(args[2], "COUNT");
+  const isValid = isKeyword(args[1], "FULL") && (hasCount || args.length === 2);
   if (!isValid) throw tooManyArguments("xinfo", "stream");
   const count = hasCount ? integerAt(args, 3) : FULL_COUNT;
   return count < 0 ? FULL_COUNT : count || Number.POSITIVE_INFINITY;
@@ -113,7 +113,7 @@ function positionInfo(group: ConsumerGroup): ReplyFields {
 }
 
 function consumersInfo(stream: Stream, args: readonly Buffer[]): ReplyValue {
-  return groupIn(stream, args)
+  return requireGroup(stream, args)
     .consumers()
     .map(({ name, pending, seenAt }) => {
       return { name: keyToBytes(name), pending, idle: Math.max(0, stream.now - seenAt) };

@@ -16,24 +16,24 @@ import type { RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import {
-  family,
+  defineCommands,
   firstKey,
   integerAt,
-  integerFrom,
-  isWord,
+  integerAtLeast,
+  isKeyword,
   keyAt,
-  readSlow,
-  removeFast,
-  wordAt,
+  slowReadFlags,
+  fastRemoveFlags,
+  keywordAt,
 } from "../arguments.ts";
 import {
-  boundAt,
+  rangeBoundAt,
   changeStream,
-  counterAt,
-  entryValue,
-  groupOf,
-  idAt,
-  idsFrom,
+  cappedIntegerAt,
+  streamEntryReply,
+  requireStreamAndGroup,
+  streamIdAt,
+  streamIdsFrom,
   readStream,
 } from "./stream-arguments.ts";
 
@@ -41,20 +41,25 @@ import {
 const CLAIM_COUNT = 100;
 const CLAIM_COUNT_MAX = 2 ** 59;
 
-export const streamPendingCommands = family(
+export const streamPendingCommands = defineCommands(
   { group: "stream", keys: firstKey, since: "5.0.0" },
   {
-    xack: { arity: -4, flags: removeFast, summary: "Acknowledges pending entries", run: xack },
-    xpending: { arity: -3, flags: readSlow, summary: "Describes pending entries", run: xpending },
+    xack: { arity: -4, flags: fastRemoveFlags, summary: "Acknowledges pending entries", run: xack },
+    xpending: {
+      arity: -3,
+      flags: slowReadFlags,
+      summary: "Describes pending entries",
+      run: xpending,
+    },
     xclaim: {
       arity: -6,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       summary: "Gives pending entries to another consumer",
       run: xclaim,
     },
     xautoclaim: {
       arity: -6,
-      flags: removeFast,
+      flags: fastRemoveFlags,
       since: "6.2.0",
       summary: "Finds idle pending entries and gives them to another consumer",
       run: xautoclaim,
@@ -65,14 +70,14 @@ export const streamPendingCommands = family(
 function xack(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const count = changeStream(client, keyAt(args, 0), (tx, stream) => {
     const group = stream && ConsumerGroup.find(stream, keyAt(args, 1));
-    return group === undefined ? 0 : acknowledge(tx, group, idsFrom(args, 2));
+    return group === undefined ? 0 : acknowledge(tx, group, streamIdsFrom(args, 2));
   });
   reply.integer(count);
 }
 
 function xpending(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const range = args.length === 2 ? undefined : pendingRange(args);
-  const group = groupOf(readStream(client, keyAt(args, 0)), args);
+  const group = requireStreamAndGroup(readStream(client, keyAt(args, 0)), args);
   if (range === undefined) return writeSummary(reply, group);
   const entries = listPending(group, range);
   reply.array(entries.length);
@@ -85,15 +90,15 @@ function xpending(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
 /** Parses `key group [IDLE ms] start end count [consumer]`. */
 function pendingRange(args: readonly Buffer[]): PendingRange {
   if (args.length < 5 || args.length > 8) throw syntaxError();
-  const hasIdle = isWord(args[2], "IDLE");
+  const hasIdle = isKeyword(args[2], "IDLE");
   const minIdleMs = hasIdle ? integerAt(args, 3) : 0;
   const at = hasIdle ? 4 : 2;
   if (args.length < at + 3) throw syntaxError();
   return {
     minIdleMs,
     count: integerAt(args, at + 2),
-    start: boundAt(args, at, "start"),
-    end: boundAt(args, at + 1, "end"),
+    start: rangeBoundAt(args, at, "start"),
+    end: rangeBoundAt(args, at + 1, "end"),
     consumer: at + 3 < args.length ? keyAt(args, at + 3) : undefined,
   };
 }
@@ -112,7 +117,7 @@ function writeSummary(reply: ReplyWriter, group: ConsumerGroup): void {
 
 function xclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const claimed = changeStream(client, keyAt(args, 0), (tx, stream) => {
-    const group = groupOf(stream, args);
+    const group = requireStreamAndGroup(stream, args);
     const claim = parseClaim(args, group.stream.now);
     return claimedValue(group, claimEntries(tx, group, claim), claim);
   });
@@ -130,14 +135,14 @@ function parseClaim(args: readonly Buffer[], now: number) {
     ids.push(id);
   }
   for (; at < args.length; at++) {
-    const word = at + 1 < args.length ? wordAt(args, at) : "";
+    const word = at + 1 < args.length ? keywordAt(args, at) : "";
     const error = `ERR Invalid ${word} option argument for XCLAIM`;
-    if (isWord(args[at], "FORCE")) claim.force = true;
-    else if (isWord(args[at], "JUSTID")) claim.justIds = true;
-    else if (word === "IDLE") claim.deliveredAt = now - counterAt(args, ++at, error);
-    else if (word === "TIME") claim.deliveredAt = counterAt(args, ++at, error);
-    else if (word === "RETRYCOUNT") claim.deliveries = counterAt(args, ++at, error);
-    else if (word === "LASTID") lastId = idAt(args, ++at);
+    if (isKeyword(args[at], "FORCE")) claim.force = true;
+    else if (isKeyword(args[at], "JUSTID")) claim.justIds = true;
+    else if (word === "IDLE") claim.deliveredAt = now - cappedIntegerAt(args, ++at, error);
+    else if (word === "TIME") claim.deliveredAt = cappedIntegerAt(args, ++at, error);
+    else if (word === "RETRYCOUNT") claim.deliveries = cappedIntegerAt(args, ++at, error);
+    else if (word === "LASTID") lastId = streamIdAt(args, ++at);
     else throw new ReplyError(`ERR Unrecognized XCLAIM option '${String(args[at])}'`);
   }
   return { ...claim, ids, lastId };
@@ -145,17 +150,17 @@ function parseClaim(args: readonly Buffer[], now: number) {
 
 function xautoclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const who = claimer(args, "XAUTOCLAIM");
-  const claim = { ...who, start: boundAt(args, 4, "start"), count: CLAIM_COUNT };
+  const claim = { ...who, start: rangeBoundAt(args, 4, "start"), count: CLAIM_COUNT };
   const error = "ERR COUNT must be > 0";
   for (let at = 5; at < args.length; at++) {
-    if (isWord(args[at], "COUNT") && at + 1 < args.length) {
-      claim.count = integerFrom(args, ++at, { lowest: 1, error });
+    if (isKeyword(args[at], "COUNT") && at + 1 < args.length) {
+      claim.count = integerAtLeast(args, ++at, { lowest: 1, error });
       if (claim.count >= CLAIM_COUNT_MAX) throw new ReplyError(error);
-    } else if (isWord(args[at], "JUSTID")) claim.justIds = true;
+    } else if (isKeyword(args[at], "JUSTID")) claim.justIds = true;
     else throw syntaxError();
   }
   const result = changeStream(client, keyAt(args, 0), (tx, stream) => {
-    const group = groupOf(stream, args);
+    const group = requireStreamAndGroup(stream, args);
     const { next, claimed, deleted } = claimIdle(tx, group, claim);
     return [idText(next), claimedValue(group, claimed, claim), deleted.map(idText)];
   });
@@ -163,7 +168,7 @@ function xautoclaim(client: RespClient, args: readonly Buffer[], reply: ReplyWri
 }
 
 function claimer(args: readonly Buffer[], command: string) {
-  const minIdleMs = counterAt(args, 3, `ERR Invalid min-idle-time argument for ${command}`);
+  const minIdleMs = cappedIntegerAt(args, 3, `ERR Invalid min-idle-time argument for ${command}`);
   return { consumer: keyAt(args, 2), minIdleMs, justIds: false };
 }
 
@@ -173,5 +178,5 @@ function claimedValue(
   { justIds }: { readonly justIds: boolean },
 ) {
   const limit = new ResultLimit();
-  return ids.map((id) => (justIds ? idText(id) : entryValue(stream.get(id, limit))));
+  return ids.map((id) => (justIds ? idText(id) : streamEntryReply(stream.get(id, limit))));
 }

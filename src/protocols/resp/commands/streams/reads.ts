@@ -12,15 +12,22 @@ import type { StreamEntry } from "../../../../models/keys/streams/stream.ts";
 import type { RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
-import { argumentAt, family, integerAt, isWord, keyAt, wordAt } from "../arguments.ts";
+import {
+  argumentAt,
+  defineCommands,
+  integerAt,
+  isKeyword,
+  keyAt,
+  keywordAt,
+} from "../arguments.ts";
 import { checkedTimeout, waitForKeys } from "../blocking.ts";
 import {
   changeStream,
-  counterAt,
-  groupOf,
-  idAt,
+  cappedIntegerAt,
+  requireStreamAndGroup,
+  streamIdAt,
   readStream,
-  writeEntries,
+  writeStreamEntries,
 } from "./stream-arguments.ts";
 
 /** The default COUNT of a read that was blocked, as in Redis. */
@@ -44,7 +51,7 @@ const errors = {
   groupRemoved: "NOGROUP the consumer group this client was blocked on no longer exists",
 };
 
-export const streamReadCommands = family(
+export const streamReadCommands = defineCommands(
   { group: "stream", since: "5.0.0", findKeys },
   {
     xread: {
@@ -79,8 +86,8 @@ function afterStreams(startfrom: number) {
  */
 export function findReadOption(args: readonly Buffer[], word: "STREAMS" | "BLOCK") {
   for (let at = 0; at < args.length;) {
-    if (isWord(args[at], word)) return at;
-    at += 1 + (optionArguments.get(wordAt(args, at)) ?? args.length);
+    if (isKeyword(args[at], word)) return at;
+    at += 1 + (optionArguments.get(keywordAt(args, at)) ?? args.length);
   }
   return undefined;
 }
@@ -107,14 +114,15 @@ interface ReadOptions {
 function parseOptions(args: readonly Buffer[], { hasGroup }: { hasGroup: boolean }): ReadOptions {
   const options: ReadOptions = { count: 0, consumer: "", noAck: false, keyIndexes: findKeys(args) };
   for (let at = 0; at < args.length; at++) {
-    if (isWord(args[at], "STREAMS") && at + 1 < args.length) {
+    if (isKeyword(args[at], "STREAMS") && at + 1 < args.length) {
       if (options.keyIndexes.length === 0) throw new ReplyError(errors.unbalanced);
       return options;
     }
-    const word = wordAt(args, at);
+    const word = keywordAt(args, at);
     at += optionArguments.get(word) ?? args.length;
     if (at >= args.length) break;
-    if (word === "BLOCK") options.timeoutMs = checkedTimeout(counterAt(args, at, errors.timeout));
+    if (word === "BLOCK")
+      options.timeoutMs = checkedTimeout(cappedIntegerAt(args, at, errors.timeout));
     else if (word === "COUNT") options.count = Math.max(0, integerAt(args, at));
     else if (!hasGroup) {
       const text = `The ${word} option is only supported by XREADGROUP. You called XREAD instead.`;
@@ -139,8 +147,10 @@ function xread(client: RespClient, args: readonly Buffer[], reply: ReplyWriter) 
     const key = keyAt(args, keyIndex);
     const at = keyIndex + keyIndexes.length;
     const stream = readStream(client, key);
-    if (isWord(args[at], ">")) throw new ReplyError(errors.newWithoutGroup);
-    const after = isWord(args[at], "$") ? (stream?.state.lastId ?? lowestId) : idAt(args, at);
+    if (isKeyword(args[at], ">")) throw new ReplyError(errors.newWithoutGroup);
+    const after = isKeyword(args[at], "$")
+      ? (stream?.state.lastId ?? lowestId)
+      : streamIdAt(args, at);
     return { key, after, entries: stream?.after(after, count || Infinity, limit) ?? [] };
   });
   const found = reads.filter(({ entries }) => entries.length > 0);
@@ -169,9 +179,13 @@ function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWri
       const key = keyAt(args, keyIndex);
       const at = keyIndex + keyIndexes.length;
       const names = [argumentAt(args, keyIndex), name];
-      const group = groupOf(Stream.find(tx, keys, key), names, " in XREADGROUP with GROUP option");
-      if (isWord(args[at], "$")) throw new ReplyError(errors.lastInGroup);
-      const after = isWord(args[at], ">") ? highestId : idAt(args, at);
+      const group = requireStreamAndGroup(
+        Stream.find(tx, keys, key),
+        names,
+        " in XREADGROUP with GROUP option",
+      );
+      if (isKeyword(args[at], "$")) throw new ReplyError(errors.lastInGroup);
+      const after = isKeyword(args[at], ">") ? highestId : streamIdAt(args, at);
       if (after !== highestId) return { key, entries: deliverAgain(tx, group, { ...read, after }) };
       const entries = deliverNew(tx, group, read);
       return entries.length === 0 ? [] : { key, entries };
@@ -209,6 +223,6 @@ function writeFound(reply: ReplyWriter, found: Found = []): void {
   for (const { key, entries } of found) {
     if (reply.version === 2) reply.array(2);
     reply.binary(key);
-    writeEntries(reply, entries);
+    writeStreamEntries(reply, entries);
   }
 }

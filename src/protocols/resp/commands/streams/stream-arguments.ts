@@ -20,36 +20,39 @@ import { ReplyError } from "../../reply-error.ts";
 import type { ReplyValue, ReplyWriter } from "../../reply-writer.ts";
 import { argumentAt, keyAt } from "../arguments.ts";
 
-export function invalidId(): never {
+export function throwInvalidStreamId(): never {
   throw new ReplyError("ERR Invalid stream ID specified as stream command argument");
 }
 
-export function idAt(args: readonly Buffer[], at: number): StreamId {
-  return parseId(keyAt(args, at)) ?? invalidId();
+export function streamIdAt(args: readonly Buffer[], at: number): StreamId {
+  return parseId(keyAt(args, at)) ?? throwInvalidStreamId();
 }
 
-export function idsFrom(args: readonly Buffer[], from: number): StreamId[] {
-  return args.slice(from).map((_, at) => idAt(args, from + at));
+export function streamIdsFrom(args: readonly Buffer[], from: number): StreamId[] {
+  return args.slice(from).map((_, at) => streamIdAt(args, from + at));
 }
 
 /** Parses a stream id, "-" for the lowest id, or "+" for the highest id. */
-export function idOrEnd(text: string, sequence = lowestPart): StreamId {
+export function parseIdOrExtreme(text: string, sequence = lowestPart): StreamId {
   if (text === "-") return lowestId;
-  return text === "+" ? highestId : (parseId(text, sequence) ?? invalidId());
+  return text === "+" ? highestId : (parseId(text, sequence) ?? throwInvalidStreamId());
 }
 
 /** Parses a range bound into an inclusive id. A leading "(" makes the given id exclusive. */
-export function boundAt(args: readonly Buffer[], at: number, side: "start" | "end"): StreamId {
+export function rangeBoundAt(args: readonly Buffer[], at: number, side: "start" | "end"): StreamId {
   const text = keyAt(args, at);
   const sequence = side === "start" ? lowestPart : highestPart;
-  if (!text.startsWith("(")) return idOrEnd(text, sequence);
-  const id = adjacentId(parseId(text.slice(1), sequence) ?? invalidId(), side === "start" ? 1 : -1);
+  if (!text.startsWith("(")) return parseIdOrExtreme(text, sequence);
+  const id = adjacentId(
+    parseId(text.slice(1), sequence) ?? throwInvalidStreamId(),
+    side === "start" ? 1 : -1,
+  );
   if (id === undefined) throw new ReplyError(`ERR invalid ${side} ID for the interval`);
   return id;
 }
 
 /** Parses an integer, and caps it at Number.MAX_SAFE_INTEGER so that it can be stored exactly. */
-export function counterAt(args: readonly Buffer[], at: number, error?: string): number {
+export function cappedIntegerAt(args: readonly Buffer[], at: number, error?: string): number {
   return Math.min(Number(parseInt64(argumentAt(args, at), error)), Number.MAX_SAFE_INTEGER);
 }
 
@@ -67,7 +70,11 @@ export function changeStream<T>(
 }
 
 /** Returns the consumer group for the arguments `key group …`, or throws NOGROUP. */
-export function groupOf(stream: Stream | undefined, args: readonly Buffer[], where = "") {
+export function requireStreamAndGroup(
+  stream: Stream | undefined,
+  args: readonly Buffer[],
+  where = "",
+) {
   const group = stream && ConsumerGroup.find(stream, keyAt(args, 1));
   if (group !== undefined) return group;
   const [key, name] = args.slice(0, 2).map(String);
@@ -77,18 +84,18 @@ export function groupOf(stream: Stream | undefined, args: readonly Buffer[], whe
 /**
  * Returns a consumer group of an existing stream, or throws the NOGROUP error of XGROUP and XINFO.
  */
-export function groupIn(stream: Stream, args: readonly Buffer[]): ConsumerGroup {
+export function requireGroup(stream: Stream, args: readonly Buffer[]): ConsumerGroup {
   const group = ConsumerGroup.find(stream, keyAt(args, 1));
   if (group !== undefined) return group;
   const [key, name] = args.slice(0, 2).map(String);
   throw new ReplyError(`NOGROUP No such consumer group '${name}' for key name '${key}'`);
 }
 
-export function entryValue(entry: StreamEntry | undefined): ReplyValue {
+export function streamEntryReply(entry: StreamEntry | undefined): ReplyValue {
   return entry && [idText(entry.id), entry.fields];
 }
 
-export function writeEntries(reply: ReplyWriter, entries: readonly StreamEntry[]): void {
+export function writeStreamEntries(reply: ReplyWriter, entries: readonly StreamEntry[]): void {
   reply.array(entries.length);
   for (const { id, fields } of entries) {
     reply.array(2);
