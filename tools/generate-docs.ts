@@ -12,7 +12,11 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { routes } from "../src/protocols/http/routes.ts";
-import { declaration, environmentName, settingNames } from "../src/server/config/declaration.ts";
+import {
+  settingDeclarations,
+  environmentVariableName,
+  settingNames,
+} from "../src/server/config/declaration.ts";
 import type { Setting } from "../src/server/config/setting.ts";
 import { standaloneClusterView } from "../src/protocols/http/route.ts";
 import { ServerMetrics } from "../src/server/metrics/server-metrics.ts";
@@ -49,9 +53,9 @@ const tablePattern = /(<!-- table (\w+) -->)\n[^]*?<!-- end -->/g;
 
 function settingsTable(): string {
   const rows = settingNames.map((name) => {
-    const { form, default: initial, help, reload }: Setting = declaration[name];
+    const { form, default: initial, help, reload }: Setting = settingDeclarations[name];
     const flag = form === "" ? `--${name}` : `--${name} ${form}`;
-    const quoted = [flag, environmentName(name), initial].map((text) => `\`${text}\``);
+    const quoted = [flag, environmentVariableName(name), initial].map((text) => `\`${text}\``);
     return `| ${[...quoted, reload ?? "", help].join(" | ")} |`;
   });
   const head = "| flag | variable | default | [reload](#reload) | description |";

@@ -1,14 +1,14 @@
 /** Creates the command-line flag for a server setting. */
 import { Option } from "commander";
-import { declaration, environmentName } from "../server/config/declaration.ts";
+import { settingDeclarations, environmentVariableName } from "../server/config/declaration.ts";
 import type { SettingName } from "../server/config/declaration.ts";
 import type { Setting } from "../server/config/setting.ts";
 
 export function flagOption(name: SettingName): Option {
-  const { form, help, default: initial, unnamed }: Setting = declaration[name];
+  const { form, help, default: initial, unnamed }: Setting = settingDeclarations[name];
   const isSwitch = form === "";
   const value = unnamed === undefined ? `<${form}>` : `[${form}]`;
   const flag = isSwitch ? `--${name} [boolean]` : `--${name} ${value}`;
   const text = isSwitch ? help : `${help} [${initial}]`;
-  return new Option(flag, `${text} (${environmentName(name)})`);
+  return new Option(flag, `${text} (${environmentVariableName(name)})`);
 }

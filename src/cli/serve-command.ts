@@ -3,14 +3,14 @@ import { Command } from "commander";
 import { settingNames } from "../server/config/declaration.ts";
 import type { SettingValues } from "../server/config/declaration.ts";
 import { plainTextWarnings } from "../server/config/plain-text-warnings.ts";
-import { readSettings, readSettingsAgain } from "../server/config/read-settings.ts";
+import { readSettings, rereadSettings } from "../server/config/read-settings.ts";
 import type { SettingSources } from "../server/config/read-settings.ts";
-import { runServer, tellStartError } from "../server/run-server.ts";
+import { runServer, reportStartError } from "../server/run-server.ts";
 import type { ReadyLine } from "../server/server.ts";
 import type { Launch } from "./launch.ts";
 import { addSettingFlags } from "./setting-flags.ts";
 import { welcome } from "./welcome.ts";
-import { shardVariable } from "../server/processes/messages.ts";
+import { shardEnvironmentVariable } from "../server/processes/messages.ts";
 
 export function serveCommand(launch: Launch | undefined): Command {
   const command = new Command("serve")
@@ -25,12 +25,12 @@ export function serveCommand(launch: Launch | undefined): Command {
 async function serve(sources: SettingSources, launch: Launch | undefined): Promise<number> {
   const { consoleFolder, leaseProgram, onStarted = () => {} } = launch ?? {};
   try {
-    const read = (): SettingValues => readSettingsAgain(sources).values;
+    const read = (): SettingValues => rereadSettings(sources).values;
     const loadParts = async () => {
       const { serverParts } = await import("../server/server-parts.ts");
       return { ...serverParts(), consoleFolder, leaseProgram };
     };
-    if (process.env[shardVariable] !== undefined) {
+    if (process.env[shardEnvironmentVariable] !== undefined) {
       const { runShard } = await import("../server/processes/run-shard.ts");
       return await runShard({ read, parts: await loadParts(), onStarted });
     }
@@ -42,6 +42,6 @@ async function serve(sources: SettingSources, launch: Launch | undefined): Promi
     };
     return await runServer({ values, read, warnings, parts: await loadParts(), onReady });
   } catch (error) {
-    return tellStartError(error);
+    return reportStartError(error);
   }
 }

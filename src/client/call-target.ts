@@ -12,7 +12,7 @@ import { shardKeyOf, shardOfSlot } from "../models/documents/placement.ts";
 import type { Layout } from "../models/documents/placement.ts";
 import type { ShardKey } from "../mql/divided/shard-key.ts";
 import { parseFilter } from "../mql/filter/parse-filter.ts";
-import { directOperations } from "../protocols/grpc/messages/direct-calls.ts";
+import { directOperationPattern } from "../protocols/grpc/messages/direct-calls.ts";
 import type { DataRequest } from "../protocols/grpc/messages/messages.ts";
 
 const documentName = Buffer.from("document");
@@ -31,7 +31,7 @@ export function targetOfCall(request: DataRequest): CallTarget | undefined {
     namespace,
     arguments: [first, second],
   } = request;
-  if (!directOperations.test(operation)) return undefined;
+  if (!directOperationPattern.test(operation)) return undefined;
   if (operation.startsWith("zmap.")) return ["map", namespace, ""];
   if (operation.startsWith("bucket.")) {
     return ["bucket", namespace, first?.text ?? "", second?.bytes];

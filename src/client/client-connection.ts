@@ -9,16 +9,16 @@ import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import { decodeData, encodeData } from "../protocols/grpc/messages/data-values.ts";
-import { errorOfStatus, serviceError } from "../protocols/grpc/messages/grpc-status.ts";
-import { methodOf } from "../protocols/grpc/messages/proto-file.ts";
+import { errorFromStatus, toServiceError } from "../protocols/grpc/messages/grpc-status.ts";
+import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
 import type { Credentials } from "./credentials.ts";
 import { channelOf, EnvelopeChannel } from "./envelope-channel.ts";
 import type { Exchange } from "./exchange.ts";
 import { OwnerRoutes } from "./owner-routes.ts";
 import { PendingCalls } from "./pending-calls.ts";
-import { channelTls, tlsFault } from "./tls-credentials.ts";
+import { channelTls, explainTlsFailure } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
-import { serverAddresses } from "./server-addresses.ts";
+import { parseServerAddresses } from "./server-addresses.ts";
 import { ServerChannel } from "./server-channel.ts";
 import { callOnce } from "./unary-call.ts";
 
@@ -70,7 +70,7 @@ export function openClientConnection(
   given: string | readonly string[],
   options: ClientConnectionOptions,
 ): { connection: ClientConnection; metadata: Metadata } {
-  const addresses = serverAddresses(given);
+  const addresses = parseServerAddresses(given);
   const isOne = addresses.length === 1;
   const { tls = false, retryMs = isOne ? 0 : retryMsDefault } = options;
   // Publishes are retried even with one address, so that a server restart does not lose jobs.
@@ -120,7 +120,7 @@ export async function waitUntilConnected(
   const cause = await channel.ready(deadline);
   if (cause === undefined) return;
   const other = "use the gRPC port, 9000 by default";
-  const fault = tls === false ? undefined : tlsFault(await lastFault(connection), tls);
+  const fault = tls === false ? undefined : explainTlsFailure(await lastFault(connection), tls);
   const reason = fault ?? `no server answers there; ${other}`;
   const where = fault === undefined ? channel.addresses.join(", ") : channel.address;
   throw new CronosError("UNAVAILABLE", `Connect to ${where}: ${reason}`, { cause });
@@ -143,13 +143,13 @@ function lastFault({ channel, clock }: ClientConnection): Promise<string> {
 function locatorOver(channel: ServerChannel, metadata: Metadata) {
   return async (wanted: readonly LocateTarget[], signal: AbortSignal) => {
     const { client } = channel;
-    const method = methodOf("DataService", "Locate");
+    const method = findRpcMethod("DataService", "Locate");
     const request = { arguments: wanted.map(encodeData) };
     const outcome = await callOnce(channelOf(client), { method, request, metadata, signal });
     if ("answer" in outcome) return decodeData(outcome.answer) as ShardLocations | undefined;
     // Report the failure, because no other call may be using the main connection.
     channel.answered(client, outcome.failure.code);
-    throw errorOfStatus(serviceError(outcome.failure));
+    throw errorFromStatus(toServiceError(outcome.failure));
   };
 }
 

@@ -40,13 +40,13 @@ import { remoteSeries } from "./remote-series.ts";
 import { RemoteSubscription } from "./remote-subscription.ts";
 import { RemoteTransactionStream } from "./remote-transaction.ts";
 import type { RemoteTransaction } from "../engine/library/async-transaction-api.ts";
-import { tlsOption } from "./tls-credentials.ts";
+import { tlsOptionShape } from "./tls-credentials.ts";
 import type { ConnectTls } from "./connect-tls.ts";
 import type { TransactOptions } from "../engine/library/run-transaction.ts";
 
 const connectTimeoutMsDefault = 5_000;
 /** The default timeout with several addresses is longer, because a failover may be in progress. */
-const connectTimeoutMsOfSeveral = 30_000;
+const clusterConnectTimeoutMsDefault = 30_000;
 
 /** How connect() reaches a server, and with which credentials. */
 export interface ConnectOptions extends Credentials {
@@ -79,7 +79,7 @@ const connectOptions = fields<ConnectOptions>({
   retryMs: optional(number),
   direct: optional(flag),
   clock: optional(object),
-  tls: optional(tlsOption),
+  tls: optional(tlsOptionShape),
   username: optional(text),
   password: optional(text),
 });
@@ -108,7 +108,7 @@ export interface RemoteTransactions {
 export type RemoteDatabase = RemoteTransactions & Database;
 
 /** After close() times out, the server has this long to take back the events in progress. */
-const RETURN_MS = 1_000;
+const CLOSE_GRACE_MS = 1_000;
 
 const warn = (message: string): void => process.emitWarning(message, "CronosDB");
 
@@ -163,7 +163,7 @@ class Consumers {
   /** Closes all workers and subscriptions. Returns false if the server did not respond in time. */
   async close(timeoutMs: number): Promise<boolean> {
     const closed = this.#closeAll(timeoutMs).then(() => true);
-    return (await within(this.#clock, timeoutMs + RETURN_MS, closed)) ?? false;
+    return (await within(this.#clock, timeoutMs + CLOSE_GRACE_MS, closed)) ?? false;
   }
 
   async #closeAll(timeoutMs: number): Promise<void> {
@@ -197,7 +197,9 @@ export async function connect(
 ): Promise<RemoteDatabase> {
   checkShape(connectOptions, options, "connect() options");
   const calls = RemoteCalls.to(address, options);
-  const timeoutMsDefault = calls.hasSeveral ? connectTimeoutMsOfSeveral : connectTimeoutMsDefault;
+  const timeoutMsDefault = calls.hasSeveral
+    ? clusterConnectTimeoutMsDefault
+    : connectTimeoutMsDefault;
   const { timeoutMs = timeoutMsDefault, clock = new RealClock(), tls = false } = options;
   const consumers = new Consumers(calls, clock);
   const eventsOver = (scoped: RemoteCalls): EventsApi => {

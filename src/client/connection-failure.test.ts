@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Metadata, status } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
-import { errorOfStatus, statusOf } from "../protocols/grpc/messages/grpc-status.ts";
-import { nameServer } from "./connection-failure.ts";
+import { errorFromStatus, toGrpcStatus } from "../protocols/grpc/messages/grpc-status.ts";
+import { addServerAddress } from "./connection-failure.ts";
 
 const cases = [
   [status.UNAVAILABLE, "Connection dropped", "Connection dropped (server a:1)"],
@@ -19,14 +19,14 @@ const cases = [
 for (const [code, details, expected] of cases) {
   test(`nameServer() names the server for "${details}"`, () => {
     const failure = { code, details, metadata: new Metadata() };
-    nameServer(failure, "a:1");
-    const error = errorOfStatus(failure);
+    addServerAddress(failure, "a:1");
+    const error = errorFromStatus(failure);
     assert.deepEqual([error.code, error.message], ["UNAVAILABLE", expected]);
   });
 }
 
 test("nameServer() leaves a database error unchanged", () => {
-  const failure = statusOf(new CronosError("UNAVAILABLE", "Shard 2 is down"));
-  nameServer(failure, "a:1");
+  const failure = toGrpcStatus(new CronosError("UNAVAILABLE", "Shard 2 is down"));
+  addServerAddress(failure, "a:1");
   assert.equal(failure.details, "Shard 2 is down");
 });

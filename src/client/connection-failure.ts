@@ -1,19 +1,23 @@
 /** Adds the server's address to connection errors, because the gRPC library's messages omit it. */
 import { status } from "@grpc/grpc-js";
 import type { StatusObject } from "@grpc/grpc-js";
-import { isConnectionFailure, withoutEmptyNote } from "../protocols/grpc/messages/grpc-status.ts";
+import {
+  isConnectionFailure,
+  stripEmptyResolutionNote,
+} from "../protocols/grpc/messages/grpc-status.ts";
 
 /**
  * The library's error message for queued calls when ServerChannel abandons a connection attempt.
  */
-const givenUp = "Channel closed before call started";
+const abandonedConnectMessage = "Channel closed before call started";
 
 /** Adds the address to the message of a connection failure. Database errors are left unchanged. */
-export function nameServer(failure: StatusObject, address: string): void {
+export function addServerAddress(failure: StatusObject, address: string): void {
   if (!isConnectionFailure(failure)) return;
-  const text = withoutEmptyNote(failure.details);
+  const text = stripEmptyResolutionNote(failure.details);
   // The library reports some lost connections with another code, which only their text reveals.
   failure.code = status.UNAVAILABLE;
-  if (text === givenUp) failure.details = `Server ${address} did not accept a connection in time`;
+  if (text === abandonedConnectMessage)
+    failure.details = `Server ${address} did not accept a connection in time`;
   else if (!text.includes(address)) failure.details = `${text} (server ${address})`;
 }

@@ -40,7 +40,7 @@ export interface RevokedDelivery {
 }
 
 /** The start position of a private subscription, from which it resumes if it receives no event. */
-export interface StartOfDeliveries {
+export interface SubscriptionStart {
   readonly event: undefined;
   readonly deliveryId: "";
   readonly resumeId: string;
@@ -49,7 +49,7 @@ export interface StartOfDeliveries {
 /** Decodes a message of a subscription. Returns undefined if the message has several events. */
 export function decodeSingleDelivery(
   message: Buffer,
-): SingleDelivery | RevokedDelivery | StartOfDeliveries | undefined {
+): SingleDelivery | RevokedDelivery | SubscriptionStart | undefined {
   const reader = new ProtobufReader(message);
   let event: Uint8Array | undefined;
   let deliveryId = "";

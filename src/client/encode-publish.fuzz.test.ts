@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import type { EventMessage } from "../protocols/grpc/messages/messages.ts";
 import { messageDefinition } from "../protocols/grpc/messages/proto-file.ts";
-import { encodePublish, refusalOf } from "./encode-publish.ts";
+import { encodePublish, eventValidationError } from "./encode-publish.ts";
 
 const now = Date.UTC(2026, 0, 1);
 
@@ -46,7 +46,7 @@ test("encodePublish encodes an invalid event as an empty event at the same posit
     events.map((each) => each.message_id),
     ["a", "", "", "b"],
   );
-  assert.match(refusalOf(wrong, now)?.message ?? "", /Event at must be an integer/);
-  assert.match(refusalOf(inSeconds, now)?.message ?? "", /looks like seconds/);
-  assert.equal(refusalOf(event, now), undefined);
+  assert.match(eventValidationError(wrong, now)?.message ?? "", /Event at must be an integer/);
+  assert.match(eventValidationError(inSeconds, now)?.message ?? "", /looks like seconds/);
+  assert.equal(eventValidationError(event, now), undefined);
 });

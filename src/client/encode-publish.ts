@@ -6,7 +6,7 @@
  *
  * An event that cannot be encoded, or whose time is in seconds (which gRPC accepts), is sent as an
  * empty event, so that the server rejects that position. The server's errors use the gRPC field
- * names, so refusalOf() reproduces the error that an embedded database would throw.
+ * names, so eventValidationError() reproduces the error that an embedded database would throw.
  */
 import type { CronosError } from "../base/errors.ts";
 import { isCronosError } from "../base/errors.ts";
@@ -27,13 +27,16 @@ const eventTag = (1 << 3) | wireBytes;
 const encoder = new EventEncoder();
 const refused = new EventList();
 
-export interface EncodeOptions extends PublishOptions {
+export interface EncodePublishOptions extends PublishOptions {
   /** The current time in Unix milliseconds. */
   readonly now: number;
 }
 
 /** Encodes a PublishBatchRequest. With one event, the result is also a valid PublishRequest. */
-export function encodePublish(events: readonly AnyEventInput[], options: EncodeOptions): Buffer {
+export function encodePublish(
+  events: readonly AnyEventInput[],
+  options: EncodePublishOptions,
+): Buffer {
   const { now } = options;
   encoder.reset();
   // The client adds the trace context, so that it reaches consumers even if the server does not
@@ -95,7 +98,7 @@ export function tracedMeta(event: AnyEventInput): AnyEventInput["meta"] {
 }
 
 /** Returns the error with which the engine would reject the event, or undefined if it is valid. */
-export function refusalOf(event: AnyEventInput, now: number): CronosError | undefined {
+export function eventValidationError(event: AnyEventInput, now: number): CronosError | undefined {
   refused.encodeAll([event], now);
   return refused.error[0] === eventError.none ? undefined : refused.refusal(0, event);
 }

@@ -6,12 +6,12 @@ import { Channel, connectivityState, Metadata, status } from "@grpc/grpc-js";
 import type { ChannelCredentials, ChannelOptions, Client } from "@grpc/grpc-js";
 import type { Clock } from "../ports/clock.ts";
 import { exchangePath } from "../protocols/grpc/envelopes/envelope.ts";
-import { processMetadata } from "../protocols/grpc/messages/direct-calls.ts";
-import type { Call } from "./enveloped-call.ts";
+import { processTokenHeader } from "../protocols/grpc/messages/direct-calls.ts";
+import type { ChannelCall } from "./enveloped-call.ts";
 import { Exchange } from "./exchange.ts";
 
 /** Bulk rpcs get their own streams: sharing would delay small calls and gain nothing. */
-const bulk = /\/(?:Replay|QuerySeries|StreamSeries)$/;
+const bulkRpcPattern = /\/(?:Replay|QuerySeries|StreamSeries)$/;
 
 export interface EnvelopeChannelOptions {
   readonly credentials: ChannelCredentials;
@@ -73,13 +73,13 @@ export class EnvelopeChannel extends Channel {
    * Ignores the other parameters of Channel.createCall(): the client uses no deadlines or parent
    * calls.
    */
-  override createCall(path: string): Call {
+  override createCall(path: string): ChannelCall {
     if (!this.isReady) {
       this.#isUnsupported = false;
       // The server has asked to make no more calls over the connection of this exchange.
       if (this.#exchange?.isAccepted === true) this.#exchange.retire();
     }
-    if (this.#isUnsupported || bulk.test(path)) return this.#plainCall(path);
+    if (this.#isUnsupported || bulkRpcPattern.test(path)) return this.#plainCall(path);
     if (this.#exchange?.isOpen !== true) {
       const { clock, exchanges } = this.#options;
       this.#exchange = new Exchange({
@@ -95,11 +95,11 @@ export class EnvelopeChannel extends Channel {
   }
 
   #accepted(headers: Metadata): void {
-    this.token = headers.get(processMetadata)[0]?.toString();
+    this.token = headers.get(processTokenHeader)[0]?.toString();
   }
 
   /** Creates an ordinary gRPC call, with its own HTTP/2 stream. */
-  #plainCall(path: string): Call {
+  #plainCall(path: string): ChannelCall {
     return super.createCall(path, Infinity, undefined, null, undefined);
   }
 

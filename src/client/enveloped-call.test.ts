@@ -3,9 +3,10 @@ import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
 import { status } from "@grpc/grpc-js";
 import { fakeExchange } from "../../test/support/fake-exchange.ts";
-import { envelope, kinds } from "../protocols/grpc/envelopes/envelope.ts";
+import { createEnvelope, envelopeKinds } from "../protocols/grpc/envelopes/envelope.ts";
 
-const message = (text: string) => envelope(1, kinds.message, { bytes: Buffer.from(text) });
+const message = (text: string) =>
+  createEnvelope(1, envelopeKinds.message, { bytes: Buffer.from(text) });
 
 test("a stream sends only one message until the server accepts the exchange", () => {
   const { begin, end, plain } = fakeExchange();
@@ -20,14 +21,18 @@ test("a refused call fails if its messages cannot all be resent", () => {
   accept();
   const { send, heard } = begin("/a");
   send("first", () => send("second"));
-  answer(envelope(1, kinds.refused));
+  answer(createEnvelope(1, envelopeKinds.refused));
   assert.deepEqual([heard, plain.length], [[status.UNAVAILABLE], 1]);
 });
 
 test("a failure comes after the messages that were received before it", async () => {
   const { begin, answer } = fakeExchange();
   const { call, heard } = begin("/a");
-  answer(message("a"), message("b"), envelope(1, kinds.status, { number: status.ABORTED }));
+  answer(
+    message("a"),
+    message("b"),
+    createEnvelope(1, envelopeKinds.status, { number: status.ABORTED }),
+  );
   call.startRead();
   await turn();
   assert.deepEqual(heard, ["a"]);
@@ -42,7 +47,7 @@ test("a cancelled call drops its messages, and has one status", async () => {
   answer(message("a"));
   call.cancelWithStatus(status.CANCELLED, "");
   call.cancelWithStatus(status.CANCELLED, "");
-  answer(envelope(1, kinds.status));
+  answer(createEnvelope(1, envelopeKinds.status));
   call.startRead();
   await turn();
   assert.deepEqual(heard, [status.CANCELLED]);

@@ -5,66 +5,66 @@
 import { Metadata, status } from "@grpc/grpc-js";
 import type { experimental, StatusObject } from "@grpc/grpc-js";
 import { afterPromises, nextTurn } from "../ports/machine-time.ts";
-import { CallFlow } from "../protocols/grpc/envelopes/call-flow.ts";
+import { CallFlowControl } from "../protocols/grpc/envelopes/call-flow.ts";
 import {
   decodeMetadata,
   encodeMetadata,
-  envelope,
-  kinds,
+  createEnvelope,
+  envelopeKinds,
   requestBytesMax,
 } from "../protocols/grpc/envelopes/envelope.ts";
 import type { Envelope } from "../protocols/grpc/envelopes/envelope.ts";
 import type { Outbox } from "../protocols/grpc/envelopes/outbox.ts";
 
-export type Call = experimental.CallStream;
-export type CallListener = Parameters<Call["start"]>[1];
-type SendContext = Parameters<Call["sendMessageWithContext"]>[0];
+export type ChannelCall = experimental.CallStream;
+export type CallListener = Parameters<ChannelCall["start"]>[1];
+type SendContext = Parameters<ChannelCall["sendMessageWithContext"]>[0];
 
 /** The maximum message size. A larger message would make the server end the whole exchange. */
 const MESSAGE_BYTES_MAX = requestBytesMax - 1024;
 
 /** The exchange that a call belongs to. */
-export interface Carrier {
+export interface ParentExchange {
   readonly outbox: Pick<Outbox, "add">;
   /**
    * The underlying gRPC call of the exchange, which provides the peer and authentication context.
    */
-  readonly outer: Call;
+  readonly outer: ChannelCall;
   /** Whether the server has confirmed that it supports envelopes. */
   readonly isAccepted: boolean;
   /** Creates an ordinary gRPC call, with its own HTTP/2 stream. */
-  plainCall(path: string): Call;
+  plainCall(path: string): ChannelCall;
   onEnded(call: number): void;
 }
 
-export class EnvelopedCall implements Call {
+export class EnvelopedCall implements ChannelCall {
   readonly #id: number;
   readonly #path: string;
-  readonly #carrier: Carrier;
-  readonly #flow: CallFlow;
+  readonly #carrier: ParentExchange;
+  readonly #flow: CallFlowControl;
   #started: { readonly metadata: Metadata; readonly listener: CallListener } | undefined;
   /** The first message, kept for a restart until another message is sent or any reply arrives. */
   #firstMessage: Buffer | undefined;
-  #canStartAgain = true;
+  #canRestart = true;
   /** The write callback of the first message, deferred until the server accepts the exchange. */
   #afterAccepted: (() => void) | undefined;
   #isHalfClosed = false;
   #hasMessages = false;
   #status: StatusObject | undefined;
   #hasEnded = false;
-  #plain: Call | undefined;
+  #plain: ChannelCall | undefined;
 
-  constructor(id: number, path: string, carrier: Carrier) {
+  constructor(id: number, path: string, carrier: ParentExchange) {
     this.#id = id;
     this.#path = path;
     this.#carrier = carrier;
-    this.#flow = new CallFlow(id, carrier.outbox, this);
+    this.#flow = new CallFlowControl(id, carrier.outbox, this);
   }
 
   start(metadata: Metadata, listener: CallListener): void {
     this.#started = { metadata, listener };
     const opening = { bytes: pathBytes(this.#path), metadata: encodeMetadata(metadata) };
-    this.#carrier.outbox.add(envelope(this.#id, kinds.open, opening));
+    this.#carrier.outbox.add(createEnvelope(this.#id, envelopeKinds.open, opening));
   }
 
   sendMessageWithContext(context: SendContext, message: Buffer): void {
@@ -75,8 +75,8 @@ export class EnvelopedCall implements Call {
     }
     const { callback } = context;
     if (this.#status !== undefined) return callback?.();
-    this.#canStartAgain &&= this.#firstMessage === undefined;
-    this.#firstMessage = this.#canStartAgain ? message : undefined;
+    this.#canRestart &&= this.#firstMessage === undefined;
+    this.#firstMessage = this.#canRestart ? message : undefined;
     if (callback === undefined) return this.#flow.send(message, undefined);
     return this.#flow.send(message, () => {
       if (this.#carrier.isAccepted) callback();
@@ -87,7 +87,8 @@ export class EnvelopedCall implements Call {
   halfClose(): void {
     this.#isHalfClosed = true;
     if (this.#plain !== undefined) this.#plain.halfClose();
-    else if (this.#status === undefined) this.#carrier.outbox.add(envelope(this.#id, kinds.end));
+    else if (this.#status === undefined)
+      this.#carrier.outbox.add(createEnvelope(this.#id, envelopeKinds.end));
   }
 
   startRead(): void {
@@ -97,7 +98,8 @@ export class EnvelopedCall implements Call {
 
   cancelWithStatus(code: status, details: string): void {
     if (this.#plain !== undefined) return this.#plain.cancelWithStatus(code, details);
-    if (this.#status === undefined) this.#carrier.outbox.add(envelope(this.#id, kinds.cancel));
+    if (this.#status === undefined)
+      this.#carrier.outbox.add(createEnvelope(this.#id, envelopeKinds.cancel));
     this.#status = { code, details, metadata: new Metadata() };
     this.#flow.close();
     this.#carrier.onEnded(this.#id);
@@ -115,20 +117,20 @@ export class EnvelopedCall implements Call {
   /** Does nothing, because credentials are sent as metadata. */
   setCredentials(): void {}
 
-  getAuthContext(): ReturnType<Call["getAuthContext"]> {
+  getAuthContext(): ReturnType<ChannelCall["getAuthContext"]> {
     return this.#carrier.outer.getAuthContext();
   }
 
   /** Handles an envelope from the server. Unknown kinds, from a later release, are ignored. */
   receive({ kind, bytes, number, metadata }: Envelope): void {
-    if (kind === kinds.refused) return this.startAgain();
-    this.#canStartAgain = false;
+    if (kind === envelopeKinds.refused) return this.startAgain();
+    this.#canRestart = false;
     this.#firstMessage = undefined;
-    if (kind === kinds.message) this.#flow.receive(bytes);
-    else if (kind === kinds.read) this.#flow.wasRead(number);
-    else if (kind === kinds.headers) {
+    if (kind === envelopeKinds.message) this.#flow.receive(bytes);
+    else if (kind === envelopeKinds.read) this.#flow.wasRead(number);
+    else if (kind === envelopeKinds.headers) {
       this.#started?.listener.onReceiveMetadata(decodeMetadata(metadata));
-    } else if (kind === kinds.status) {
+    } else if (kind === envelopeKinds.status) {
       this.end({ code: number, details: bytes.toString(), metadata: decodeMetadata(metadata) });
     }
     return undefined;
@@ -145,7 +147,7 @@ export class EnvelopedCall implements Call {
    */
   startAgain(): void {
     const started = this.#started;
-    const plain = this.#canStartAgain ? this.#plainCall() : undefined;
+    const plain = this.#canRestart ? this.#plainCall() : undefined;
     if (started === undefined || plain === undefined) {
       const details = "Server is shutting down";
       return this.end({ code: status.UNAVAILABLE, details, metadata: new Metadata() });
@@ -158,7 +160,7 @@ export class EnvelopedCall implements Call {
     return this.#isHalfClosed ? plain.halfClose() : undefined;
   }
 
-  #plainCall(): Call | undefined {
+  #plainCall(): ChannelCall | undefined {
     try {
       return this.#carrier.plainCall(this.#path);
     } catch {
@@ -167,7 +169,7 @@ export class EnvelopedCall implements Call {
     }
   }
 
-  #sendAgain(plain: Call, message: Buffer): void {
+  #sendAgain(plain: ChannelCall, message: Buffer): void {
     this.#firstMessage = undefined;
     const callback = (): void => {
       this.#flow.wasRead(Infinity);

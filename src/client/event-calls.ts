@@ -17,16 +17,19 @@ import type {
 } from "../engine/events/events-api.ts";
 import { plainEventOperations } from "../engine/operations/event-operations.ts";
 import { checkLimits } from "../models/events/groups/group-limits.ts";
-import { groupInfo, groupLimitsMessage } from "../protocols/grpc/messages/convert-groups.ts";
 import {
-  changedEvents,
+  groupInfoFromMessage,
+  groupLimitsMessage,
+} from "../protocols/grpc/messages/convert-groups.ts";
+import {
+  changedEventsFromCounts,
   configureTopicRequest,
   createScheduleRequest,
-  deadLetter,
-  partitionInfo,
-  scheduleOf,
-  storedEvent,
-  topicInfo,
+  deadLetterFromMessage,
+  partitionInfoFromMessage,
+  scheduleFromMessage,
+  eventFromMessage,
+  topicInfoFromMessage,
 } from "../protocols/grpc/messages/convert-messages.ts";
 import { isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
 import type {
@@ -59,9 +62,15 @@ import { remoteCall } from "./remote-data.ts";
 /**
  * The operations that are hand-written, because they take several messages or are on the hot path.
  */
-type WrittenOut = "publish" | "publishBatch" | "subscribe" | "work" | "replay" | "createGroup";
+type HandWrittenOperation =
+  | "publish"
+  | "publishBatch"
+  | "subscribe"
+  | "work"
+  | "replay"
+  | "createGroup";
 
-export type EventCalls = Omit<EventsApi, WrittenOut>;
+export type EventCalls = Omit<EventsApi, HandWrittenOperation>;
 
 interface Row<Args extends readonly unknown[], Result> {
   readonly service: ServiceName;
@@ -106,24 +115,24 @@ function orUndefined<Args extends readonly unknown[], Result>(
 const rows: Rows = {
   cancel: events("Cancel", selectorRequest, (answer: CancelResponse) => answer.cancelled_count),
   cancelEvents: events("Cancel", selectorRequest, (answer: CancelResponse) => {
-    return changedEvents(answer.cancelled_count, answer);
+    return changedEventsFromCounts(answer.cancelled_count, answer);
   }),
   reschedule: events("Reschedule", rescheduleRequest, (answer: RescheduleResponse) => {
     return answer.rescheduled_count;
   }),
   rescheduleEvents: events("Reschedule", rescheduleRequest, (answer: RescheduleResponse) => {
-    return changedEvents(answer.rescheduled_count, answer);
+    return changedEventsFromCounts(answer.rescheduled_count, answer);
   }),
   eventState: orUndefined(
     events("GetEventState", eventRequest, (answer: { readonly state: EventState }) => answer.state),
   ),
-  get: orUndefined(events("GetEvent", eventRequest, storedEvent)),
+  get: orUndefined(events("GetEvent", eventRequest, eventFromMessage)),
   listPending: events(
     "ListPending",
     ({ topic, from, to, limit, after }) => {
       return { topic, from_ts: from, to_ts: to, limit, page_token: after };
     },
-    (answer: ListPendingResponse) => pageOf(answer.events.map(storedEvent), answer),
+    (answer: ListPendingResponse) => pageOf(answer.events.map(eventFromMessage), answer),
   ),
 
   listDeadLetters: events(
@@ -131,7 +140,8 @@ const rows: Rows = {
     ({ topic, group, limit, after }) => {
       return { topic, consumer_group: group, limit, page_token: after };
     },
-    (answer: ListDeadLettersResponse) => pageOf(answer.dead_letters.map(deadLetter), answer),
+    (answer: ListDeadLettersResponse) =>
+      pageOf(answer.dead_letters.map(deadLetterFromMessage), answer),
   ),
   redriveDeadLetters: events(
     "RedriveDeadLetters",
@@ -144,16 +154,16 @@ const rows: Rows = {
     (answer: PurgeDeadLettersResponse) => answer.purged_count,
   ),
 
-  schedule: schedules("CreateSchedule", createScheduleRequest, scheduleOf),
+  schedule: schedules("CreateSchedule", createScheduleRequest, scheduleFromMessage),
   listSchedules: schedules(
     "ListSchedules",
     (topic) => ({ topic }),
-    (answer: ListSchedulesResponse) => answer.schedules.map(scheduleOf),
+    (answer: ListSchedulesResponse) => answer.schedules.map(scheduleFromMessage),
   ),
   pauseSchedule: schedules(
     "PauseSchedule",
     (topic, name, paused) => ({ topic, name, resume: !paused }),
-    scheduleOf,
+    scheduleFromMessage,
   ),
   runSchedule: schedules(
     "RunSchedule",
@@ -172,13 +182,17 @@ const rows: Rows = {
     (answer: PreviewScheduleResponse) => answer.run_ts,
   ),
 
-  configureTopic: topics("ConfigureTopic", configureTopicRequest, topicInfo),
+  configureTopic: topics("ConfigureTopic", configureTopicRequest, topicInfoFromMessage),
   listTopics: topics(
     "ListTopics",
     () => ({}),
-    (answer: ListTopicsResponse) => answer.topics.map(topicInfo),
+    (answer: ListTopicsResponse) => answer.topics.map(topicInfoFromMessage),
   ),
-  pauseTopic: topics("PauseTopic", (topic, paused) => ({ topic, resume: !paused }), topicInfo),
+  pauseTopic: topics(
+    "PauseTopic",
+    (topic, paused) => ({ topic, resume: !paused }),
+    topicInfoFromMessage,
+  ),
   deleteTopic: topics("DeleteTopic", (topic) => ({ topic }), wasDeleted),
 
   getGroup: groups("ListConsumerGroups", (group) => ({ group_id: group }), groupInfos),
@@ -187,7 +201,7 @@ const rows: Rows = {
   pauseGroup: groups(
     "PauseGroup",
     (group, topic, paused) => ({ group_id: group, topic, resume: !paused }),
-    groupInfo,
+    groupInfoFromMessage,
   ),
   limitGroup: groups(
     "LimitGroup",
@@ -196,7 +210,7 @@ const rows: Rows = {
       checkLimits(limits);
       return { group_id: group, topic, limits: groupLimitsMessage(limits) };
     },
-    groupInfo,
+    groupInfoFromMessage,
   ),
   listBlockedKeys: groups(
     "ListBlockedKeys",
@@ -212,13 +226,13 @@ const rows: Rows = {
       const where = partition === undefined ? {} : { partition_id: partition };
       return { group_id: group, topic, ...where, ...seekFields(position) };
     },
-    groupInfo,
+    groupInfoFromMessage,
   ),
 
   listPartitions: partitions(
     "ListPartitions",
     (topic) => ({ topic }),
-    (answer: ListPartitionsResponse) => answer.partitions.map(partitionInfo),
+    (answer: ListPartitionsResponse) => answer.partitions.map(partitionInfoFromMessage),
   ),
   schedulerStatus: partitions(
     "GetSchedulerStatus",
@@ -237,7 +251,7 @@ const rows: Rows = {
       return { partition_id: partition, topic, ...limits };
     },
     (answer: RetentionResponse) => {
-      throwFailure(answer);
+      throwIfFailed(answer);
       const { events_removed: eventsRemoved, events_held_back: eventsHeldBack } = answer;
       return { eventsRemoved, bytesFreed: answer.bytes_freed, eventsHeldBack };
     },
@@ -269,13 +283,13 @@ function callOf(calls: RemoteCalls, row: Row<never, unknown>) {
 }
 
 /** Throws the error in a response whose `success` is false. */
-export function throwFailure(answer: Failure & { readonly success: boolean }): void {
-  if (!answer.success) throw failureOf(answer);
+export function throwIfFailed(answer: Failure & { readonly success: boolean }): void {
+  if (!answer.success) throw errorFromResponse(answer);
 }
 
 type Failure = Pick<PublishResponse, "error" | "error_code">;
 
-export function failureOf({ error, error_code: code }: Failure): CronosError {
+export function errorFromResponse({ error, error_code: code }: Failure): CronosError {
   return new CronosError(isErrorCode(code) ? code : "INVALID_ARGUMENT", error);
 }
 
@@ -311,7 +325,7 @@ function wasDeleted({ deleted }: DeleteTopicResponse): boolean {
 }
 
 function groupInfos(answer: ListConsumerGroupsResponse): GroupInfo[] {
-  return answer.groups.map(groupInfo);
+  return answer.groups.map(groupInfoFromMessage);
 }
 
 function pageOf<Item>(

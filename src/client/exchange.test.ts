@@ -2,30 +2,30 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { status } from "@grpc/grpc-js";
 import { fakeExchange } from "../../test/support/fake-exchange.ts";
-import { envelope, kinds } from "../protocols/grpc/envelopes/envelope.ts";
-import { IDLE_MS } from "./exchange.ts";
+import { createEnvelope, envelopeKinds } from "../protocols/grpc/envelopes/envelope.ts";
+import { EXCHANGE_IDLE_MS } from "./exchange.ts";
 
 test("an exchange ends when it has had no calls for a while, and only then", async () => {
   const { exchange, begin, answer, clock, plain } = fakeExchange();
   for (let call = 1; call <= 6; call++) {
     begin("/short");
-    answer(envelope(call, kinds.status));
-    await clock.advance(IDLE_MS / 2);
+    answer(createEnvelope(call, envelopeKinds.status));
+    await clock.advance(EXCHANGE_IDLE_MS / 2);
   }
   begin("/long");
-  await clock.advance(10 * IDLE_MS);
+  await clock.advance(10 * EXCHANGE_IDLE_MS);
   assert.equal(exchange.isOpen, true);
-  answer(envelope(7, kinds.status));
-  await clock.advance(2 * IDLE_MS);
+  answer(createEnvelope(7, envelopeKinds.status));
+  await clock.advance(2 * EXCHANGE_IDLE_MS);
   assert.deepEqual([exchange.isOpen, plain[0]?.steps.at(-1)], [false, "cancel"]);
 });
 
 test("calls in progress continue when the server announces its shutdown", () => {
   const { exchange, begin, answer, plain } = fakeExchange();
   const { heard } = begin("/a");
-  answer(envelope(0, kinds.refused));
+  answer(createEnvelope(0, envelopeKinds.refused));
   assert.deepEqual([exchange.isOpen, plain[0]?.steps.includes("cancel")], [false, false]);
-  answer(envelope(1, kinds.status));
+  answer(createEnvelope(1, envelopeKinds.status));
   assert.deepEqual([heard, plain[0]?.steps.at(-1)], [[status.OK], "cancel"]);
 });
 

@@ -10,26 +10,30 @@ import { Metadata, status } from "@grpc/grpc-js";
 import type { StatusObject } from "@grpc/grpc-js";
 import { toCronosError } from "../base/errors.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
-import { EnvelopeReader, exchangePath, kinds } from "../protocols/grpc/envelopes/envelope.ts";
+import {
+  EnvelopeReader,
+  exchangePath,
+  envelopeKinds,
+} from "../protocols/grpc/envelopes/envelope.ts";
 import type { Envelope } from "../protocols/grpc/envelopes/envelope.ts";
 import { Outbox } from "../protocols/grpc/envelopes/outbox.ts";
 import { EnvelopedCall } from "./enveloped-call.ts";
-import type { Call, Carrier } from "./enveloped-call.ts";
+import type { ChannelCall, ParentExchange } from "./enveloped-call.ts";
 
 /** The interval of the idle check. An exchange ends after one to two intervals without calls. */
-export const IDLE_MS = 250;
+export const EXCHANGE_IDLE_MS = 250;
 
 export interface ExchangeOptions {
   readonly clock: Clock;
-  plainCall(path: string): Call;
+  plainCall(path: string): ChannelCall;
   /** Called if the server is too old to support envelopes. */
   onUnsupported(): void;
   onAccepted?(headers: Metadata): void;
   onEnded(exchange: Exchange): void;
 }
 
-export class Exchange implements Carrier {
-  readonly outer: Call;
+export class Exchange implements ParentExchange {
+  readonly outer: ChannelCall;
   readonly outbox: Outbox;
   isAccepted = false;
   readonly #options: ExchangeOptions;
@@ -60,7 +64,7 @@ export class Exchange implements Carrier {
   }
 
   /** Creates a call, which the caller must start immediately. */
-  createCall(path: string): Call {
+  createCall(path: string): ChannelCall {
     const call = new EnvelopedCall(++this.#lastId, path, this);
     this.#calls.set(this.#lastId, call);
     return call;
@@ -79,7 +83,7 @@ export class Exchange implements Carrier {
     this.outer.cancelWithStatus(code, "The connection was closed");
   }
 
-  plainCall(path: string): Call {
+  plainCall(path: string): ChannelCall {
     return this.#options.plainCall(path);
   }
 
@@ -93,7 +97,7 @@ export class Exchange implements Carrier {
   /** Starts the idle timer. New calls do not reset it, which would cost more than the calls do. */
   #retireIfIdle(): void {
     const lastId = this.#lastId;
-    this.#idle = this.#options.clock.after(IDLE_MS, () => {
+    this.#idle = this.#options.clock.after(EXCHANGE_IDLE_MS, () => {
       this.#idle = undefined;
       if (this.#lastId === lastId) this.retire();
       else if (this.#calls.size === 0) this.#retireIfIdle();
@@ -117,7 +121,7 @@ export class Exchange implements Carrier {
   #received(message: Buffer): void {
     const reader = new EnvelopeReader(message);
     for (let next = this.#next(reader); next !== undefined; next = this.#next(reader)) {
-      if (next.kind === kinds.refused) this.retire();
+      if (next.kind === envelopeKinds.refused) this.retire();
       this.#calls.get(next.call)?.receive(next);
     }
     this.outer.startRead();

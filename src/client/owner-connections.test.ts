@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { fakeProcesses } from "../../test/support/fake-processes.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { OwnerConnections, SEARCH_AGAIN_MS } from "./owner-connections.ts";
+import { OwnerConnections, SEARCH_RETRY_MS } from "./owner-connections.ts";
 
 function connections(tokens: Readonly<Record<string, readonly string[]>>) {
   const clock = new SimulatedClock();
@@ -27,7 +27,7 @@ test("search() gives up on a process, and pauses before it tries again", async (
   for (const [pauseMs, count] of [
     [0, 8],
     [1_000, 8],
-    [SEARCH_AGAIN_MS, 16],
+    [SEARCH_RETRY_MS, 16],
   ] as const) {
     await clock.advance(pauseMs);
     await owners.search([{ token: "b" }], 2);

@@ -17,11 +17,11 @@ const CONNECT_MS_MAX = 1_000;
  */
 const TRIES_PER_SHARD = 4;
 /** The delay before searching again for a process that was not found. */
-export const SEARCH_AGAIN_MS = 30_000;
+export const SEARCH_RETRY_MS = 30_000;
 /** The grace period for calls in progress on a connection that is no longer needed. */
 const RETIRE_MS = 2_000;
 
-export interface ConnectionParts {
+export interface OwnerConnectionsParts {
   readonly clock: Clock;
   /** The addresses that were passed to connect(). */
   readonly addresses: readonly string[];
@@ -29,14 +29,14 @@ export interface ConnectionParts {
 }
 
 export class OwnerConnections {
-  readonly #parts: ConnectionParts;
+  readonly #parts: OwnerConnectionsParts;
   /** The open connections, keyed by process token. */
   readonly #clients = new Map<string, Client>();
   readonly #missedAt = new Map<string, number>();
   #connecting: AbortController | undefined;
   #isClosed = false;
 
-  constructor(parts: ConnectionParts) {
+  constructor(parts: OwnerConnectionsParts) {
     this.#parts = parts;
   }
 
@@ -68,7 +68,7 @@ export class OwnerConnections {
     const { clock, addresses } = this.#parts;
     const missing = new Map<string, string | undefined>();
     for (const { token, address } of wanted) {
-      const isDue = (this.#missedAt.get(token) ?? -Infinity) + SEARCH_AGAIN_MS <= clock.monotonic();
+      const isDue = (this.#missedAt.get(token) ?? -Infinity) + SEARCH_RETRY_MS <= clock.monotonic();
       if (isDue && !this.#clients.has(token)) missing.set(token, address);
     }
     const tryAt = async (address: string, goesOn: () => boolean): Promise<void> => {

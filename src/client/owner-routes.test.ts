@@ -4,7 +4,7 @@ import { fakeProcesses } from "../../test/support/fake-processes.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { CallTarget } from "./call-target.ts";
 import { channelOf } from "./envelope-channel.ts";
-import { CALLS_MIN, OwnerRoutes } from "./owner-routes.ts";
+import { DIRECT_ROUTING_CALLS_MIN, OwnerRoutes } from "./owner-routes.ts";
 
 const topic = ["topic", "", "t"] as const;
 
@@ -40,7 +40,7 @@ function routed() {
   const pass = async (ms: number): Promise<void> => {
     for (let step = 0; step < 10; step++) await clock.advance(ms / 10);
   };
-  for (let n = 1; n < CALLS_MIN; n++) processOf(topic);
+  for (let n = 1; n < DIRECT_ROUTING_CALLS_MIN; n++) processOf(topic);
   return { routes, server, processOf, pass, connected };
 }
 

@@ -21,22 +21,22 @@ import { shardOfCall } from "./call-target.ts";
 import type { CallTarget } from "./call-target.ts";
 import { channelOf } from "./envelope-channel.ts";
 import { OwnerConnections } from "./owner-connections.ts";
-import type { ConnectionParts } from "./owner-connections.ts";
+import type { OwnerConnectionsParts } from "./owner-connections.ts";
 import { PendingCalls } from "./pending-calls.ts";
 
 /** The minimum number of calls that justifies opening direct connections. */
-export const CALLS_MIN = 50;
+export const DIRECT_ROUTING_CALLS_MIN = 50;
 /** The refresh interval starts short, because topics and buckets may not exist yet. */
 const REFRESH = { firstMs: 250, maxMs: 3_000 };
 const SWITCH_MS_MAX = 1_000;
 
-export interface RoutesParts extends ConnectionParts {
+export interface OwnerRoutesParts extends OwnerConnectionsParts {
   /** Returns the main connection, which carries all calls without a direct route. */
   readonly home: () => Client;
   locate(wanted: readonly LocateTarget[], signal: AbortSignal): Promise<ShardLocations | undefined>;
 }
 
-interface Table {
+interface RoutingTable {
   readonly slots: SlotMap;
   /** The shard that owns each topic, bucket or map, keyed by nameOf(). */
   readonly owners: ReadonlyMap<string, number | undefined>;
@@ -54,19 +54,19 @@ export class OwnerRoutes {
    * could overtake earlier calls.
    */
   switching: Promise<void> | undefined;
-  readonly #parts: RoutesParts;
+  readonly #parts: OwnerRoutesParts;
   readonly #connections: OwnerConnections;
   readonly #closing = new AbortController();
   readonly #wanted = new Map<string, LocateTarget>();
   #usesKeys = false;
-  #table: Table | undefined;
+  #table: RoutingTable | undefined;
   /** The number of calls since the last refresh. */
   #calls = 0;
   #refreshes = 0;
   /** The refresh timer. It stays set during a refresh, and is cleared when the client is idle. */
   #timer: Timer | undefined;
 
-  constructor(parts: RoutesParts) {
+  constructor(parts: OwnerRoutesParts) {
     this.#parts = parts;
     this.#connections = new OwnerConnections(parts);
   }
@@ -79,7 +79,8 @@ export class OwnerRoutes {
   clientFor(target: CallTarget): Client | undefined {
     const shard = this.#ownerOf(target);
     const client = shard === undefined ? undefined : this.#table?.clients[shard];
-    if (++this.#calls >= CALLS_MIN || client !== undefined) this.#timer ??= this.#refreshAfter(0);
+    if (++this.#calls >= DIRECT_ROUTING_CALLS_MIN || client !== undefined)
+      this.#timer ??= this.#refreshAfter(0);
     return client !== undefined && channelOf(client).isReady ? client : undefined;
   }
 
@@ -158,7 +159,7 @@ export class OwnerRoutes {
     });
   }
 
-  async #switchTo(table: Table): Promise<void> {
+  async #switchTo(table: RoutingTable): Promise<void> {
     if (this.#table !== undefined && hasSameRoutes(this.#table, table)) return;
     const settled = this.sent.settled().then(() => true);
     this.switching = within(this.#parts.clock, SWITCH_MS_MAX, settled).then((isSettled) => {
@@ -174,7 +175,7 @@ function nameOf([kind, namespace, name]: LocateTarget): string {
   return `${kind} ${namespace} ${name}`;
 }
 
-function hasSameRoutes(old: Table, next: Table): boolean {
+function hasSameRoutes(old: RoutingTable, next: RoutingTable): boolean {
   if (String(old.slots.ranges) !== String(next.slots.ranges)) return false;
   if (next.clients.some((client, shard) => client !== old.clients[shard])) return false;
   return [...next.owners].every(([name, shard]) => {

@@ -4,7 +4,7 @@ import { Metadata, status } from "@grpc/grpc-js";
 import { serveDatabase } from "../../test/support/grpc-database.ts";
 import { CronosError } from "../base/errors.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { errorOfStatus, serviceError } from "../protocols/grpc/messages/grpc-status.ts";
+import { errorFromStatus, toServiceError } from "../protocols/grpc/messages/grpc-status.ts";
 import { PendingCalls } from "./pending-calls.ts";
 import { PublishMerger } from "./publish-merger.ts";
 
@@ -55,7 +55,7 @@ test("a merged call has at most 250 events", async () => {
 
 test("an older server gets single calls, and merging is retried after a minute", async () => {
   const failure = { code: status.UNIMPLEMENTED, details: "", metadata: new Metadata() };
-  const { publish, sent, clock } = merging(errorOfStatus(serviceError(failure)));
+  const { publish, sent, clock } = merging(errorFromStatus(toServiceError(failure)));
   const singles = ["Publish 0", "Publish 1", "Publish 2"];
   const tried = singles.toSpliced(1, 0, "PublishEach 1,2");
   for (const [waitMs, expected] of [

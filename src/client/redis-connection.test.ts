@@ -5,7 +5,7 @@ import { Redis } from "ioredis";
 import { createClient } from "redis";
 import { respDatabase } from "../../test/support/resp-database.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { isInUse, isReply, lendClient, RedisConnection } from "./redis-connection.ts";
+import { isClientActive, isErrorReply, lendClient, RedisConnection } from "./redis-connection.ts";
 import type { RedisClient } from "./redis-connection.ts";
 
 type ClientName = "ioredis" | "node-redis";
@@ -30,7 +30,7 @@ for (const name of ["ioredis", "node-redis"] as const) {
   test(`RedisConnection.ask() rejects with errors of the server: ${name}`, async (t) => {
     const connection = await connectionTo(t, name);
     assert.equal(await connection.ask("BEGIN"), "OK");
-    await assert.rejects(connection.ask("NONSENSE"), isReply);
+    await assert.rejects(connection.ask("NONSENSE"), isErrorReply);
     assert.equal(connection.isLost, false);
     assert.equal(await connection.ask("ROLLBACK"), "OK");
   });
@@ -38,7 +38,7 @@ for (const name of ["ioredis", "node-redis"] as const) {
   test(`a lost RedisConnection does not reconnect: ${name}`, async (t) => {
     const connection = await connectionTo(t, name);
     await connection.ask("BEGIN");
-    const isLoss = (error: unknown): boolean => !isReply(error);
+    const isLoss = (error: unknown): boolean => !isErrorReply(error);
     const late = connection.ask("QUIT").then(() => connection.ask("SET", "k", "1"));
     await assert.rejects(late, isLoss);
     assert.equal(connection.isLost, true);
@@ -50,7 +50,7 @@ for (const name of ["ioredis", "node-redis"] as const) {
     await close();
     const client = clientTo(name, port);
     await assert.rejects(RedisConnection.open(client, new RealClock()));
-    assert.equal(isInUse(client), false);
+    assert.equal(isClientActive(client), false);
   });
 }
 
@@ -74,5 +74,5 @@ const errors: readonly (readonly [message: string, isReply: boolean])[] = [
 ];
 
 for (const [message, expected] of errors) {
-  test(`isReply() of "${message}"`, () => assert.equal(isReply(new Error(message)), expected));
+  test(`isReply() of "${message}"`, () => assert.equal(isErrorReply(new Error(message)), expected));
 }

@@ -16,7 +16,7 @@ import type {
 } from "../engine/library/run-transaction.ts";
 
 /** The timeout of BEGIN, COMMIT and ROLLBACK, which may have to wait for other transactions. */
-const ANSWER_MS_MAX = 60_000;
+const REPLY_TIMEOUT_MS = 60_000;
 /** The connection timeout for each server, if several addresses are given. */
 const CONNECT_MS_MAX = 5_000;
 
@@ -69,7 +69,7 @@ export function isIoredis(client: RedisClient): client is IoredisClient {
 }
 
 /** Returns whether the client is connected or connecting. */
-export function isInUse(client: RedisClient): boolean {
+export function isClientActive(client: RedisClient): boolean {
   return isIoredis(client) ? !["wait", "end"].includes(client.status) : client.isOpen;
 }
 
@@ -164,7 +164,7 @@ export class RedisConnection<
       return true;
     } catch (error) {
       this.close();
-      return isReply(error);
+      return isErrorReply(error);
     }
   }
 
@@ -173,14 +173,14 @@ export class RedisConnection<
    */
   async ask(command: string, ...args: string[]): Promise<string> {
     const { client } = this;
-    const timer = this.#clock.after(ANSWER_MS_MAX, () => this.close());
+    const timer = this.#clock.after(REPLY_TIMEOUT_MS, () => this.close());
     try {
       const call = isIoredis(client)
         ? client.call(command, args)
         : client.sendCommand([command, ...args]);
       return String(await call);
     } catch (error) {
-      if (!isReply(error) || isNotLeaderReply(error)) this.close();
+      if (!isErrorReply(error) || isNotLeaderReply(error)) this.close();
       throw error;
     } finally {
       timer.cancel();
@@ -210,8 +210,8 @@ export function lendClient<Client extends RedisClient>(client: Client): Transact
       const value: unknown = Reflect.get(target, name, target);
       if (typeof value !== "function") return value;
       return (...args: unknown[]): unknown => {
-        if (isOver) throw isTooLate(String(name));
-        checkGoesOn(String(name), args);
+        if (isOver) throw transactionEndedError(String(name));
+        checkKeepsTransactionOpen(String(name), args);
         const answer: unknown = Reflect.apply(value, target, args);
         return answer instanceof Promise ? operations.watch(String(name), answer) : answer;
       };
@@ -224,17 +224,19 @@ export function lendClient<Client extends RedisClient>(client: Client): Transact
  * Returns whether the error is a server reply. Unlike the errors of client libraries, a reply
  * starts with an upper-case word.
  */
-export function isReply(error: unknown): error is Error {
+export function isErrorReply(error: unknown): error is Error {
   return isError(error) && /^[A-Z_]{2,} /.test(error.message);
 }
 
 /** Methods that end the connection, and commands that end the transaction or begin another one. */
-const endings = new Set("begin commit rollback reset quit disconnect close destroy".split(" "));
+const transactionEndingCommands = new Set(
+  "begin commit rollback reset quit disconnect close destroy".split(" "),
+);
 
 /** Throws if the call would end the transaction, which only transact() may do. */
-function checkGoesOn(method: string, [first]: readonly unknown[]): void {
+function checkKeepsTransactionOpen(method: string, [first]: readonly unknown[]): void {
   const command = /^(call|callBuffer|sendCommand)$/.test(method) ? commandName(first) : method;
-  if (!endings.has(command.toLowerCase())) return;
+  if (!transactionEndingCommands.has(command.toLowerCase())) return;
   throw new CronosError(
     "INVALID_ARGUMENT",
     `Transaction function must not call ${command}: return to commit, throw to roll back`,
@@ -282,7 +284,7 @@ function duplicate(client: RedisClient, address?: RedisAddress): unknown {
   });
 }
 
-function isTooLate(name: string): CronosError {
+function transactionEndedError(name: string): CronosError {
   return new CronosError(
     "CLOSED",
     `Transaction has ended: call and await ${name}() inside the transaction function`,

@@ -4,13 +4,13 @@ import { Redis } from "ioredis";
 import { freePort } from "../../test/support/real-server.ts";
 import { respDatabase } from "../../test/support/resp-database.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { RedisConnections } from "./redis-connections.ts";
+import { RedisConnectionPool } from "./redis-connections.ts";
 
-test("RedisConnections keeps using an address until it fails", async (t) => {
+test("RedisConnectionPool keeps using an address until it fails", async (t) => {
   const servers = [await respDatabase(), await respDatabase()] as const;
   const ports = [await freePort(), servers[0].port, servers[1].port];
   const client = new Redis({ port: ports[0] ?? 0, lazyConnect: true });
-  const connections = new RedisConnections(client, new RealClock());
+  const connections = new RedisConnectionPool(client, new RealClock());
   const addresses = ports.map((port) => ({ host: "127.0.0.1", port }));
   /** Returns the port that a transaction reaches after this many addresses have failed. */
   const reached = (): Promise<readonly [port: number | undefined, failures: number]> => {

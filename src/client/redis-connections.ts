@@ -10,23 +10,23 @@
  */
 import type { Clock } from "../ports/clock.ts";
 import { TransactionSlots } from "../engine/library/transaction-slots.ts";
-import { isInUse, RedisConnection } from "./redis-connection.ts";
+import { isClientActive, RedisConnection } from "./redis-connection.ts";
 import type { RedisAddress, RedisClient } from "./redis-connection.ts";
 import type { ConnectionProvider } from "../engine/library/run-transaction.ts";
 
 /** The maximum number of concurrent transactions per client. Further transactions wait. */
-export const TRANSACTIONS_MAX = 16;
+export const REDIS_TRANSACTIONS_MAX = 16;
 
-export class RedisConnections<Client extends RedisClient> {
+export class RedisConnectionPool<Client extends RedisClient> {
   readonly #client: Client;
   readonly #clock: Clock;
   readonly #idle: RedisConnection<Client>[] = [];
-  readonly places = new TransactionSlots(TRANSACTIONS_MAX);
+  readonly places = new TransactionSlots(REDIS_TRANSACTIONS_MAX);
   /**
    * The number of failovers so far. Modulo the number of addresses, it selects the current address.
    */
-  #turn = 0;
-  readonly #turnOf = new WeakMap<RedisConnection<Client>, number>();
+  #failovers = 0;
+  readonly #failoversAtOpen = new WeakMap<RedisConnection<Client>, number>();
 
   constructor(client: Client, clock: Clock) {
     this.#client = client;
@@ -46,7 +46,7 @@ export class RedisConnections<Client extends RedisClient> {
       let connection: RedisConnection<Client> | undefined;
       const connected = async (): Promise<RedisConnection<Client>> => {
         if (connection?.isLost === true) {
-          this.#failed(this.#turnOf.get(connection));
+          this.#failed(this.#failoversAtOpen.get(connection));
           connection = undefined;
         }
         connection ??= this.#takeIdle() ?? (await this.#open(addresses));
@@ -61,11 +61,11 @@ export class RedisConnections<Client extends RedisClient> {
   }
 
   async #open(addresses: readonly RedisAddress[]): Promise<RedisConnection<Client>> {
-    const turn = this.#turn;
+    const turn = this.#failovers;
     const address = addresses[turn % addresses.length];
     try {
       const connection = await RedisConnection.open(this.#client, this.#clock, address);
-      this.#turnOf.set(connection, turn);
+      this.#failoversAtOpen.set(connection, turn);
       return connection;
     } catch (error) {
       this.#failed(turn);
@@ -75,7 +75,7 @@ export class RedisConnections<Client extends RedisClient> {
 
   /** Advances to the next address, unless another transaction has already done so. */
   #failed(turn: number | undefined): void {
-    if (turn === this.#turn) this.#turn++;
+    if (turn === this.#failovers) this.#failovers++;
   }
 
   #takeIdle(): RedisConnection<Client> | undefined {
@@ -85,7 +85,7 @@ export class RedisConnections<Client extends RedisClient> {
   }
 
   #keep(connection: RedisConnection<Client>): void {
-    if (!connection.isLost && isInUse(this.#client)) this.#idle.push(connection);
+    if (!connection.isLost && isClientActive(this.#client)) this.#idle.push(connection);
     else connection.close();
   }
 

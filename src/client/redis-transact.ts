@@ -6,12 +6,12 @@ import { CronosError } from "../base/errors.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { checkRedisTransactArguments } from "../engine/library/transact-arguments.ts";
 import type { RedisAddress, RedisClient } from "./redis-connection.ts";
-import { RedisConnections } from "./redis-connections.ts";
+import { RedisConnectionPool } from "./redis-connections.ts";
 import { runTransaction } from "../engine/library/run-transaction.ts";
 import type { RedisTransactOptions } from "../engine/library/run-transaction.ts";
 
 const clock = new RealClock();
-const connectionsOf = new WeakMap<RedisClient, RedisConnections<RedisClient>>();
+const connectionsOf = new WeakMap<RedisClient, RedisConnectionPool<RedisClient>>();
 
 /**
  * Runs a function as one transaction on a CronosDB server, through an ioredis or node-redis
@@ -57,17 +57,17 @@ async function transactOn<Client extends RedisClient, Result>(
   const connections = connectionsFor(client);
   const call = (tx: Client): Promise<Result> => {
     // Register `tx` with the same pool, so that a nested transact(tx, …) is detected and rejected.
-    connectionsOf.set(tx, connections as unknown as RedisConnections<RedisClient>);
+    connectionsOf.set(tx, connections as unknown as RedisConnectionPool<RedisClient>);
     return connections.places.call(() => run(tx));
   };
   return connections.use((lane) => runTransaction(lane, call, options), addresses);
 }
 
-function connectionsFor<Client extends RedisClient>(client: Client): RedisConnections<Client> {
-  const known = connectionsOf.get(client) as RedisConnections<Client> | undefined;
+function connectionsFor<Client extends RedisClient>(client: Client): RedisConnectionPool<Client> {
+  const known = connectionsOf.get(client) as RedisConnectionPool<Client> | undefined;
   if (known !== undefined) return known;
-  const made = new RedisConnections(client, clock);
-  connectionsOf.set(client, made as unknown as RedisConnections<RedisClient>);
+  const made = new RedisConnectionPool(client, clock);
+  connectionsOf.set(client, made as unknown as RedisConnectionPool<RedisClient>);
   return made;
 }
 

@@ -7,12 +7,12 @@
 import type { Client, ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { bytesField, varintField } from "../base/protobuf.ts";
-import { errorOfStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
+import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
 import type { AckResponse } from "../protocols/grpc/messages/messages.ts";
 import { messageDefinition } from "../protocols/grpc/messages/proto-file.ts";
 import { channelOf } from "./envelope-channel.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
-import { isNotLeading } from "./retries.ts";
+import { isNotLeaderError } from "./retries.ts";
 
 /**
  * The encoded `success` fields of AckRequest and AckResponse. A successful response starts with its
@@ -36,7 +36,7 @@ export type AckMessage =
   /** Extends the lease by this many milliseconds, or by the topic's ack timeout if 0. */
   | { readonly extendMs: number };
 
-interface Unanswered {
+interface PendingAck {
   resolve(): void;
   reject(error: CronosError): void;
 }
@@ -78,7 +78,7 @@ export class RemoteAcks {
   readonly #owner: Client | undefined;
   #stream: ClientDuplexStream<Buffer, Buffer> | undefined;
   /** The requests that await a response, in the order in which they were sent. */
-  #unanswered = new Set<Unanswered>();
+  #unanswered = new Set<PendingAck>();
 
   constructor(calls: RemoteCalls, owner?: Client) {
     this.#calls = calls;
@@ -108,7 +108,7 @@ export class RemoteAcks {
 
   #open(): ClientDuplexStream<Buffer, Buffer> {
     const stream = this.#calls.stream("EventService", "Ack", this.#owner);
-    const unanswered = new Set<Unanswered>();
+    const unanswered = new Set<PendingAck>();
     this.#unanswered = unanswered;
     const ended = (error: CronosError): void => {
       if (this.#stream === stream) this.#stream = undefined;
@@ -119,17 +119,17 @@ export class RemoteAcks {
       const [oldest] = unanswered;
       if (oldest === undefined) return;
       unanswered.delete(oldest);
-      const error = refusalIn(answer);
+      const error = errorInResponse(answer);
       if (error === undefined) return oldest.resolve();
       // Fail over for new requests. Requests in flight still get their responses on the old stream.
-      if (isNotLeading(error) && this.#stream === stream) {
+      if (isNotLeaderError(error) && this.#stream === stream) {
         this.#stream = undefined;
         this.#calls.leave(stream);
         stream.end();
       }
       oldest.reject(error);
     });
-    stream.on("error", (failure: ServiceError) => ended(errorOfStatus(failure)));
+    stream.on("error", (failure: ServiceError) => ended(errorFromStatus(failure)));
     stream.on("end", () => ended(new CronosError("UNAVAILABLE", "Acknowledge: the stream ended")));
     return stream;
   }
@@ -153,7 +153,7 @@ function fieldsOf(message: AckMessage): readonly Buffer[] {
 }
 
 /** Returns the error in an encoded AckResponse, or undefined on success. */
-function refusalIn(bytes: Buffer): CronosError | undefined {
+function errorInResponse(bytes: Buffer): CronosError | undefined {
   if (bytes.subarray(0, answerSuccess.length).equals(answerSuccess)) return undefined;
   const answer = messageDefinition("AckResponse").deserialize(bytes) as AckResponse;
   const { error_code: code, error } = answer;

@@ -17,26 +17,26 @@ import { wasNotRun } from "../base/outcome.ts";
 import { directCallPath } from "../protocols/grpc/messages/direct-calls.ts";
 import type { DataRequest } from "../protocols/grpc/messages/messages.ts";
 import {
-  errorOfStatus,
+  errorFromStatus,
   isServiceError,
-  serviceError,
+  toServiceError,
 } from "../protocols/grpc/messages/grpc-status.ts";
-import { namespaceMetadata } from "../protocols/grpc/services/namespace-handlers.ts";
-import { methodOf } from "../protocols/grpc/messages/proto-file.ts";
+import { namespaceHeader } from "../protocols/grpc/services/namespace-handlers.ts";
+import { findRpcMethod } from "../protocols/grpc/messages/proto-file.ts";
 import type { ServiceName } from "../protocols/grpc/messages/proto-file.ts";
 import { targetOfCall } from "./call-target.ts";
 import type { CallTarget } from "./call-target.ts";
 import { openClientConnection, waitUntilConnected } from "./client-connection.ts";
 import type { ClientConnection, ClientConnectionOptions } from "./client-connection.ts";
-import { nameServer } from "./connection-failure.ts";
+import { addServerAddress } from "./connection-failure.ts";
 import { channelOf } from "./envelope-channel.ts";
 import type { OwnerRoutes } from "./owner-routes.ts";
 import type { ConnectTls } from "./connect-tls.ts";
-import { isReading, isRefusal, isServerLost, Retries } from "./retries.ts";
+import { isReadOnlyCall, wasRejectedWithoutEffect, isServerLost, CallRetries } from "./retries.ts";
 import { inCallSpan, withTrace } from "./traced-calls.ts";
 import type { Rpc } from "./traced-calls.ts";
 import { callOnce } from "./unary-call.ts";
-import type { Outcome, UnaryRequest } from "./unary-call.ts";
+import type { CallOutcome, UnaryRequest } from "./unary-call.ts";
 
 /** Maps each stream to the connection that it uses. */
 const clients = new WeakMap<object, Client>();
@@ -71,7 +71,7 @@ export class RemoteCalls {
 
   /** The namespace in which calls run. "" is the user's home namespace. */
   get namespace(): string {
-    return String(this.#metadata.get(namespaceMetadata)[0] ?? "");
+    return String(this.#metadata.get(namespaceHeader)[0] ?? "");
   }
 
   /**
@@ -79,7 +79,7 @@ export class RemoteCalls {
    */
   inNamespace(name: string): RemoteCalls {
     const metadata = this.#metadata.clone();
-    metadata.set(namespaceMetadata, name);
+    metadata.set(namespaceHeader, name);
     return new RemoteCalls(this.#connection, metadata);
   }
 
@@ -104,8 +104,8 @@ export class RemoteCalls {
   }
 
   /** Creates the retry state for one call that should survive the loss of its server. */
-  retries(): Retries {
-    return new Retries(this.#connection);
+  retries(): CallRetries {
+    return new CallRetries(this.#connection);
   }
 
   /**
@@ -162,14 +162,18 @@ export class RemoteCalls {
     request: object,
     options: CallOptions,
   ): Promise<Answer> {
-    const { signal, isRepeatable = isReading(name, request) } = options;
+    const { signal, isRepeatable = isReadOnlyCall(name, request) } = options;
     const routes = this.#routes;
     let target = routes && this.#targetOf(name, request, options);
     if (target !== undefined && routes?.switching !== undefined) await routes.switching;
     const { channel, clock, retryMs, publishRetryMs } = this.#connection;
-    const method = methodOf(service, name);
+    const method = findRpcMethod(service, name);
     const isPublish = name.startsWith("Publish");
-    const retries = new Retries({ channel, clock, retryMs: isPublish ? publishRetryMs : retryMs });
+    const retries = new CallRetries({
+      channel,
+      clock,
+      retryMs: isPublish ? publishRetryMs : retryMs,
+    });
     const calledAt = clock.monotonic();
     // An earlier attempt may have executed a write, regardless of how the last attempt failed.
     let mayHaveRun = false;
@@ -188,15 +192,15 @@ export class RemoteCalls {
       const { wasSent } = outcome;
       // Copy the status before changing it, because all calls of an exchange share the object.
       const ended = { ...outcome.failure };
-      nameServer(ended, address);
-      const failure = serviceError(ended);
+      addServerAddress(ended, address);
+      const failure = toServiceError(ended);
       if (signal?.aborted === true) throw signal.reason;
-      const error = errorOfStatus(failure);
-      const isSafe = isRepeatable || !wasSent || isRefusal(error, name, request);
+      const error = errorFromStatus(failure);
+      const isSafe = isRepeatable || !wasSent || wasRejectedWithoutEffect(error, name, request);
       const isLost = error.code === "UNAVAILABLE";
       const isDropped = channel.isClosed && ended.code === status.CANCELLED;
       const isUnanswered = (isLost || isDropped) && wasSent && !wasNotRun(error);
-      mayHaveRun ||= isUnanswered && !isReading(name, request);
+      mayHaveRun ||= isUnanswered && !isReadOnlyCall(name, request);
       if (isDropped && mayHaveRun) throw closedWithoutAnswer(name, address);
       // A direct connection may have reconnected to an older node that lacks the direct rpc.
       const isUnknown = owner !== undefined && ended.code === status.UNIMPLEMENTED;
@@ -224,7 +228,7 @@ export class RemoteCalls {
     return rpc === "Call" && !mayBlock ? targetOfCall(request as DataRequest) : undefined;
   }
 
-  async #callCounted(client: Client, asked: UnaryRequest): Promise<Outcome> {
+  async #callCounted(client: Client, asked: UnaryRequest): Promise<CallOutcome> {
     const sent = this.#connection.routes?.sent;
     sent?.begin();
     try {
@@ -242,8 +246,8 @@ export class RemoteCalls {
 
   /** Starts a server-streaming call. */
   read(service: ServiceName, name: string, request: object): ClientReadableStream<object> {
-    const method = methodOf(service, name);
-    return this.#watched((client) => {
+    const method = findRpcMethod(service, name);
+    return this.#openStream((client) => {
       return client.makeServerStreamRequest(
         method.path,
         method.requestSerialize,
@@ -256,8 +260,8 @@ export class RemoteCalls {
 
   /** Starts a bidirectional streaming call. */
   converse(service: ServiceName, name: string): ClientDuplexStream<object, object> {
-    const method = methodOf(service, name);
-    return this.#watched((client) => {
+    const method = findRpcMethod(service, name);
+    return this.#openStream((client) => {
       return client.makeBidiStreamRequest(
         method.path,
         method.requestSerialize,
@@ -272,8 +276,8 @@ export class RemoteCalls {
    * many callers, so it belongs to no trace.
    */
   stream(service: ServiceName, name: string, owner?: Client): ClientDuplexStream<Buffer, Buffer> {
-    const method = methodOf(service, name);
-    return this.#watched((client) => {
+    const method = findRpcMethod(service, name);
+    return this.#openStream((client) => {
       return client.makeBidiStreamRequest(method.path, asIs, asIs, this.#metadata);
     }, owner);
   }
@@ -304,7 +308,7 @@ export class RemoteCalls {
       } catch (failure) {
         signal?.throwIfAborted();
         if (!isServiceError(failure)) throw failure;
-        const error = errorOfStatus(failure);
+        const error = errorFromStatus(failure);
         const wasSent = this.hasReached(stream);
         const isSafe = isRepeatable || !wasSent;
         if (!isSafe && error.code === "UNAVAILABLE") throw unknownOutcome(name, failure);
@@ -350,7 +354,10 @@ export class RemoteCalls {
   /**
    * Opens a stream, and reports its status to the channel so that a failure triggers a failover.
    */
-  #watched<Stream extends EventEmitter>(open: (client: Client) => Stream, owner?: Client): Stream {
+  #openStream<Stream extends EventEmitter>(
+    open: (client: Client) => Stream,
+    owner?: Client,
+  ): Stream {
     const { channel, pending, routes } = this.#connection;
     pending.release();
     const client = owner ?? channel.client;
@@ -359,7 +366,7 @@ export class RemoteCalls {
     clients.set(stream, client);
     // This listener is added first, so the caller's listeners see the amended error.
     stream.once("error", (failure: unknown) => {
-      if (isServiceError(failure)) nameServer(failure, address);
+      if (isServiceError(failure)) addServerAddress(failure, address);
     });
     stream.once("metadata", () => channel.answered(client, status.OK));
     stream.once("status", ({ code }: StatusObject) => {
@@ -382,7 +389,7 @@ function hasPeer(call: { getPeer(): string }, client: Client): boolean {
 
 function unknownOutcome(name: string, failure: ServiceError): CronosError {
   failure.details = `Outcome of ${name} is not known: ${failure.details}`;
-  return errorOfStatus(failure, { outcome: "unknown" });
+  return errorFromStatus(failure, { outcome: "unknown" });
 }
 
 function closedWithoutAnswer(name: string, address: string): CronosError {

@@ -36,7 +36,7 @@ type Calls = Pick<RemoteCalls, "call"> & Partial<Pick<RemoteCalls, "retryMs">>;
 /** Stands for the user's home namespace, which is "global" unless a rule changes it. */
 export const homeNamespace = "";
 
-export interface RemotePlace extends WaitingTarget {
+export interface RemoteScope extends WaitingTarget {
   readonly calls: Calls;
 }
 
@@ -77,7 +77,7 @@ export function remoteNamespaces(calls: RemoteCalls): NamespacesApi {
 export function remoteCall(
   name: string,
   { shapes, rest }: Operation,
-): OperationRunner<RemotePlace> {
+): OperationRunner<RemoteScope> {
   return async (place, args) => {
     // Callers such as Array.map() pass more arguments than the function takes.
     const sent = (rest === undefined ? args.slice(0, shapes.length) : args).map((each, at) => {
@@ -88,7 +88,7 @@ export function remoteCall(
 }
 
 async function call(
-  { calls, namespace }: RemotePlace,
+  { calls, namespace }: RemoteScope,
   operation: string,
   args: OperationArguments,
 ) {
@@ -96,7 +96,7 @@ async function call(
   return decodeData(await calls.call<DataValueMessage>("DataService", "Call", request));
 }
 
-const remoteKeys = implementOperations<KeysApi, RemotePlace>(keyOperations, (name, operation) => {
+const remoteKeys = implementOperations<KeysApi, RemoteScope>(keyOperations, (name, operation) => {
   if (name === "scan") return (place, [options = {}]) => scan(place, options as KeyScanOptions);
   const run = remoteCall(`keys.${name}`, operation);
   if (name !== "set") return withWaiting(name, run);
@@ -104,7 +104,7 @@ const remoteKeys = implementOperations<KeysApi, RemotePlace>(keyOperations, (nam
   return async (place, args) => ({ old: undefined, ...((await run(place, args)) as object) });
 });
 
-const remoteZMap = implementOperations<ZMapApi, RemotePlace>(mapOperations, (name, operation) => {
+const remoteZMap = implementOperations<ZMapApi, RemoteScope>(mapOperations, (name, operation) => {
   if (name !== "watch") return remoteCall(`zmap.${name}`, operation);
   return async ({ calls, namespace }, args) => {
     const [key, { signal } = {}] = args as Parameters<ZMapApi["watch"]>;
@@ -113,14 +113,14 @@ const remoteZMap = implementOperations<ZMapApi, RemotePlace>(mapOperations, (nam
   };
 });
 
-const remoteTree = implementOperations<NamespacesApi, RemotePlace>(
+const remoteTree = implementOperations<NamespacesApi, RemoteScope>(
   namespaceOperations,
   (name, operation) => {
     return remoteCall(`namespaces.${name}`, operation);
   },
 );
 
-async function* scan(place: RemotePlace, options: KeyScanOptions): AsyncGenerator<Buffer> {
+async function* scan(place: RemoteScope, options: KeyScanOptions): AsyncGenerator<Buffer> {
   const { type, ...rest } = options;
   let { after } = options;
   let isEnd = false;

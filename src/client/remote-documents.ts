@@ -19,7 +19,7 @@ import type {
   DocumentsPartMessage,
 } from "../protocols/grpc/messages/messages.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
-import { resumedStream } from "./resumed-stream.ts";
+import { resumableStream } from "./resumed-stream.ts";
 
 /** The open watches of a connection, which are ended when the connection closes. */
 export type OpenWatches = Set<{ return(): Promise<unknown> }>;
@@ -58,7 +58,7 @@ export class RemoteDocuments implements DocumentSource {
   watch(bucket: string, after: string | undefined): AsyncIterator<ChangeBatch, undefined> {
     const retries = this.#calls.retries();
     let token = after;
-    const watch = resumedStream<ChangeBatch>({
+    const watch = resumableStream<ChangeBatch>({
       retries,
       open: () => {
         const request = requestOf(this.#namespace, bucket, token);

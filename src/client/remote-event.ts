@@ -16,7 +16,7 @@ import type { Clock, Timer } from "../ports/clock.ts";
 import { sleep } from "../ports/sleep.ts";
 import type { SingleDelivery } from "./decode-delivery.ts";
 import type { AckMessage, RemoteAcks } from "./remote-acks.ts";
-import { isNotLeading } from "./retries.ts";
+import { isNotLeaderError } from "./retries.ts";
 
 /** After this time in the client's buffer, an event may have been delivered to another consumer. */
 const FRESH_MS = 500;
@@ -169,7 +169,7 @@ export class RemoteEvent implements TakenEvent {
 
   async extend(ms?: number): Promise<void> {
     if (ms !== undefined) checkDelay("Extend ms", ms);
-    if (!this.#isOnItsOwn) await this.#parts.acks.send(this.deliveryId, { extendMs: ms ?? 0 });
+    if (!this.#hasGroupEnded) await this.#parts.acks.send(this.deliveryId, { extendMs: ms ?? 0 });
   }
 
   /** Extends the lease periodically, until the returned function is called. */
@@ -186,7 +186,7 @@ export class RemoteEvent implements TakenEvent {
   }
 
   /** Whether the event's private group has ended, so that no acknowledgement is expected. */
-  get #isOnItsOwn(): boolean {
+  get #hasGroupEnded(): boolean {
     return this.#parts.group.hasEnded;
   }
 
@@ -217,16 +217,16 @@ export class RemoteEvent implements TakenEvent {
   async #sendAnswer(message: AckMessage): Promise<void> {
     const { acks, clock, isReturning } = this.#parts;
     const start = clock.monotonic();
-    for (let retries = 0; !this.#isOnItsOwn; retries++) {
+    for (let retries = 0; !this.#hasGroupEnded; retries++) {
       try {
         await acks.send(this.deliveryId, message);
         return;
       } catch (error) {
-        if (this.#isOnItsOwn) return;
+        if (this.#hasGroupEnded) return;
         // An earlier attempt succeeded, and only its response was lost.
         if (retries > 0 && isCronosError(error) && error.details["isSettled"] === true) return;
         const isLate = clock.monotonic() - start > RESEND_FOR_MS;
-        const isTransient = isCronosError(error) && isNotLeading(error);
+        const isTransient = isCronosError(error) && isNotLeaderError(error);
         if (isLate || !isReturning || !isTransient) throw error;
       }
       await sleep(clock, backoffMs(RESEND_BACKOFF, retries));

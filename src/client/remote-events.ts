@@ -14,7 +14,7 @@ import type {
 import { checkPublishOptions, isReplacing } from "../engine/events/publish-options.ts";
 import { inSendSpan } from "../engine/events/event-spans.ts";
 import type { Clock } from "../ports/clock.ts";
-import { groupInfo } from "../protocols/grpc/messages/convert-groups.ts";
+import { groupInfoFromMessage } from "../protocols/grpc/messages/convert-groups.ts";
 import type {
   BatchErrorMessage,
   ConsumerGroupMetadataMessage,
@@ -22,8 +22,8 @@ import type {
   PublishBatchResponse,
   PublishResponse,
 } from "../protocols/grpc/messages/messages.ts";
-import { encodePublish, refusalOf } from "./encode-publish.ts";
-import { eventCalls, failureOf, throwFailure } from "./event-calls.ts";
+import { encodePublish, eventValidationError } from "./encode-publish.ts";
+import { eventCalls, errorFromResponse, throwIfFailed } from "./event-calls.ts";
 import { PublishMerger } from "./publish-merger.ts";
 import type { CallOptions, RemoteCalls } from "./remote-calls.ts";
 import { replayRemote } from "./remote-replay.ts";
@@ -71,7 +71,8 @@ function publishing(calls: RemoteCalls, clock: Clock): Pick<EventsApi, "publish"
         ? merger.publish(event?.topic, request)
         : call<PublishResponse>("Publish", request, { ...options, topic: event?.topic }));
       const duplicate = answer.error_code === "ALREADY_EXISTS";
-      if (!duplicate && !answer.success) throw refusalOf(event, now) ?? failureOf(answer);
+      if (!duplicate && !answer.success)
+        throw eventValidationError(event, now) ?? errorFromResponse(answer);
       const { partition_id: partition, offset, schedule_ts: at } = answer;
       const { replaced_state: replaced } = answer;
       const receipt = { partition, offset, at, duplicate };
@@ -83,7 +84,7 @@ function publishing(calls: RemoteCalls, clock: Clock): Pick<EventsApi, "publish"
       const request = encodePublish(events, { ...options, now });
       const how = { ...options, topic: events[0]?.topic };
       const answer = await call<PublishBatchResponse>("PublishBatch", request, how);
-      if (answer.errors.length === 0) throwFailure(answer);
+      if (answer.errors.length === 0) throwIfFailed(answer);
       return {
         published: answer.published_count,
         duplicates: answer.duplicate_count,
@@ -107,8 +108,10 @@ async function createGroup(calls: RemoteCalls, group: string, topic: string): Pr
   const call = <Answer>(rpc: string): Promise<Answer> => {
     return calls.call("ConsumerGroupService", rpc, { group_id: group, topic });
   };
-  throwFailure(await call<CreateConsumerGroupResponse>("CreateConsumerGroup"));
-  return groupInfo(await call<ConsumerGroupMetadataMessage>("GetConsumerGroup").catch(failInPart));
+  throwIfFailed(await call<CreateConsumerGroupResponse>("CreateConsumerGroup"));
+  return groupInfoFromMessage(
+    await call<ConsumerGroupMetadataMessage>("GetConsumerGroup").catch(failInPart),
+  );
 }
 
 function batchError(
@@ -116,7 +119,7 @@ function batchError(
   event: AnyEventInput | undefined,
   now: number,
 ): BatchError {
-  const localError = event === undefined ? undefined : refusalOf(event, now);
-  const { code, message } = localError ?? failureOf({ error, error_code });
+  const localError = event === undefined ? undefined : eventValidationError(event, now);
+  const { code, message } = localError ?? errorFromResponse({ error, error_code });
   return { index, code, message };
 }

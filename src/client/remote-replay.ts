@@ -7,8 +7,8 @@
  */
 import { isCronosError } from "../base/errors.ts";
 import type { ReplayOptions, StoredEvent } from "../engine/events/events-api.ts";
-import { storedEvent } from "../protocols/grpc/messages/convert-messages.ts";
-import { errorOfFailure } from "../protocols/grpc/messages/grpc-status.ts";
+import { eventFromMessage } from "../protocols/grpc/messages/convert-messages.ts";
+import { convertGrpcError } from "../protocols/grpc/messages/grpc-status.ts";
 import type { ReplayEventMessage } from "../protocols/grpc/messages/messages.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 
@@ -23,12 +23,12 @@ export async function* replayRemote(
     try {
       for await (const message of stream) {
         retries.answered();
-        const event = storedEvent((message as ReplayEventMessage).event);
+        const event = eventFromMessage((message as ReplayEventMessage).event);
         if (position.pass(event)) yield event;
       }
       return;
     } catch (failure) {
-      const error = errorOfFailure(failure);
+      const error = convertGrpcError(failure);
       if (!isCronosError(error) || !(await retries.again(error))) throw error;
     } finally {
       stream.cancel();
@@ -59,7 +59,7 @@ export class ReplayPosition {
    */
   #passedAtLast = 0;
   /** Whether a resumed stream may still be repeating events that were already yielded. */
-  #isAgain = false;
+  #isRepeating = false;
 
   constructor(options: ReplayOptions) {
     this.#options = options;
@@ -72,7 +72,7 @@ export class ReplayPosition {
   /** Returns the options for a stream that covers all remaining events. */
   rest(): ReplayOptions {
     if (this.#last === undefined) return this.#options;
-    this.#isAgain = true;
+    this.#isRepeating = true;
     const { count } = this.#options;
     const left = count === undefined ? {} : { count: count - this.#passed + this.#passedAtLast };
     return { ...this.#options, from: this.#last.at, ...left };
@@ -83,10 +83,10 @@ export class ReplayPosition {
    */
   pass(event: StoredEvent): boolean {
     const last = this.#last;
-    if (this.isAtEnd || (this.#isAgain && last !== undefined && !isBehind(event, last))) {
+    if (this.isAtEnd || (this.#isRepeating && last !== undefined && !comesAfter(event, last))) {
       return false;
     }
-    this.#isAgain = false;
+    this.#isRepeating = false;
     this.#passed++;
     this.#passedAtLast = event.at === last?.at ? this.#passedAtLast + 1 : 1;
     this.#last = event;
@@ -94,7 +94,7 @@ export class ReplayPosition {
   }
 }
 
-function isBehind(event: StoredEvent, last: StoredEvent): boolean {
+function comesAfter(event: StoredEvent, last: StoredEvent): boolean {
   if (event.at !== last.at) return event.at > last.at;
   if (event.partition !== last.partition) return event.partition > last.partition;
   return event.offset > last.offset;

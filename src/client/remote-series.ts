@@ -13,12 +13,12 @@ import type {
   SeriesSourceQuery,
   SeriesSourceStreamRequest,
 } from "../engine/series/statements/series-api.ts";
-import { errorOfFailure } from "../protocols/grpc/messages/grpc-status.ts";
+import { convertGrpcError } from "../protocols/grpc/messages/grpc-status.ts";
 import {
-  eventOf,
-  itemOf,
+  queryEventFromMessage,
+  streamItemFromMessage,
   queryMessage,
-  startTokenMetadata,
+  startTokenHeader,
 } from "../protocols/grpc/messages/series-messages.ts";
 import type {
   QuerySeriesPartMessage,
@@ -26,7 +26,7 @@ import type {
   WriteSeriesResponse,
 } from "../protocols/grpc/messages/series-types.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
-import { resumedStream } from "./resumed-stream.ts";
+import { resumableStream } from "./resumed-stream.ts";
 
 export function remoteSeries(calls: RemoteCalls): SeriesSource {
   return {
@@ -49,7 +49,7 @@ async function* runQuery(
   const options = { signal, isRepeatable: !isWritingQuery(request.text, request.params) };
   try {
     for await (const part of calls.answers(rpc, queryMessage(request), options)) {
-      yield eventOf(part as QuerySeriesPartMessage);
+      yield queryEventFromMessage(part as QuerySeriesPartMessage);
     }
   } catch (error) {
     throw signal?.aborted === true ? queryInterruptedError() : error;
@@ -67,7 +67,7 @@ function callStream(calls: RemoteCalls, { token = "", ...query }: SeriesSourceSt
   const early = [parts.next()];
   early[0]?.catch(() => {});
   const opened = once(stream, "metadata").then(([metadata]) => {
-    return String((metadata as Metadata).get(startTokenMetadata)[0] ?? token);
+    return String((metadata as Metadata).get(startTokenHeader)[0] ?? token);
   });
   opened.catch(() => {});
   return { opened, cancel: () => stream.cancel(), next: () => early.pop() ?? parts.next() };
@@ -83,7 +83,7 @@ async function openStream(
 ): Promise<AsyncIterableIterator<SeriesSourceStreamItem, undefined>> {
   const first = callStream(calls, request);
   let token = await first.opened.catch((failure: unknown) => {
-    throw errorOfFailure(failure);
+    throw convertGrpcError(failure);
   });
   const retries = calls.retries();
   const open = () => {
@@ -95,9 +95,9 @@ async function openStream(
     return call;
   };
   const decode = (part: object): SeriesSourceStreamItem => {
-    const item = itemOf(part as StreamSeriesPartMessage);
+    const item = streamItemFromMessage(part as StreamSeriesPartMessage);
     token = item.token;
     return item;
   };
-  return resumedStream({ retries, open, decode, canResume: () => token !== "" }, first);
+  return resumableStream({ retries, open, decode, canResume: () => token !== "" }, first);
 }

@@ -24,10 +24,10 @@ import { cancelledReason } from "../models/events/groups/unanswered.ts";
 import { backoffMs } from "../ports/backoff.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import { RealRandom } from "../ports/real-random.ts";
-import { errorOfStatus } from "../protocols/grpc/messages/grpc-status.ts";
+import { errorFromStatus } from "../protocols/grpc/messages/grpc-status.ts";
 import type { SubscribeRequest } from "../protocols/grpc/messages/messages.ts";
 import { messageDefinition } from "../protocols/grpc/messages/proto-file.ts";
-import { byPriorityMetadata, warningMetadata } from "../protocols/grpc/services/subscribe.ts";
+import { byPriorityHeader, warningHeader } from "../protocols/grpc/services/subscribe.ts";
 import type { ConnectionWarnings } from "./connection-warnings.ts";
 import { decodeSingleDelivery } from "./decode-delivery.ts";
 import { PrefetchBuffer } from "./prefetch-buffer.ts";
@@ -88,11 +88,11 @@ export class RemoteSubscription implements EventSource {
   /** Whether the current server allows buffered events to be handled in priority order. */
   #isByPriority = false;
   /** The events that handlers have taken and not yet settled, keyed by delivery id. */
-  readonly #inWork = new Map<string, RemoteEvent>();
+  readonly #inProgress = new Map<string, RemoteEvent>();
   /** The delivery ids whose acknowledgement is still in flight. */
   readonly #unsettled = new Set<string>();
   /** The ids of revoked deliveries whose handlers are still running. */
-  readonly #strays = new Set<string>();
+  readonly #revokedInProgress = new Set<string>();
   /** The number of credits last sent to the server, or 0 if none were sent. */
   #credits = 0;
   #waiting: (() => void)[] = [];
@@ -100,7 +100,7 @@ export class RemoteSubscription implements EventSource {
   /** The time at which a handler first took an event in the current event loop tick. */
   #takenAt: number | undefined;
   /** The time since which handlers have blocked the event loop, so that no messages were read. */
-  #deafSince: number | undefined;
+  #blockedSince: number | undefined;
   readonly #alive: Timer;
   #end: { readonly error?: CronosError } | undefined;
   #left: Promise<void> | undefined;
@@ -117,7 +117,7 @@ export class RemoteSubscription implements EventSource {
   async close(): Promise<void> {
     if (this.#end === undefined) {
       // Before the stream ends, the server must learn which events handlers are still working on.
-      for (const event of this.#inWork.values()) event.keep();
+      for (const event of this.#inProgress.values()) event.keep();
       if (!this.#isPrivate) this.#left = this.#leave();
       this.#finish({});
     }
@@ -131,7 +131,7 @@ export class RemoteSubscription implements EventSource {
   async #leave(): Promise<void> {
     const stream = this.#stream;
     if (stream === undefined) return;
-    this.#tell({ leaves: true, held_delivery_ids: this.#heldIds });
+    this.#sendRequest({ leaves: true, held_delivery_ids: this.#heldIds });
     this.#stream = undefined;
     const timeout = this.#parts.clock.after(LEAVE_MS_MAX, () => stream.cancel());
     await new Promise((resolve) => stream.once("status", resolve));
@@ -139,11 +139,11 @@ export class RemoteSubscription implements EventSource {
   }
 
   get #heldIds(): string[] {
-    return [...this.#inWork.keys(), ...this.#unsettled];
+    return [...this.#inProgress.keys(), ...this.#unsettled];
   }
 
   async abandon(error: string): Promise<void> {
-    const answers = Array.from(this.#inWork.values(), (event) => event.nack(error));
+    const answers = Array.from(this.#inProgress.values(), (event) => event.nack(error));
     await Promise.all(answers.map((answer) => answer.catch(() => undefined)));
     this.#finish({});
   }
@@ -154,7 +154,7 @@ export class RemoteSubscription implements EventSource {
 
   async take(): Promise<TakenEvent | undefined> {
     for (;;) {
-      await this.#readOn();
+      await this.#yieldIfBlocked();
       const isOvertaking = this.#fetched.isNextOvertaking;
       const event = this.#fetched.shift();
       if (event !== undefined) {
@@ -165,7 +165,7 @@ export class RemoteSubscription implements EventSource {
         if (!isOurs) continue;
         // The subscription was closed meanwhile, which returned the event to the server.
         if (this.#end !== undefined) continue;
-        this.#inWork.set(event.deliveryId, event);
+        this.#inProgress.set(event.deliveryId, event);
         this.#resumeId = event.resumeId;
         // The server assumes that handlers take events in the order in which it sent them.
         if (isOvertaking) event.keep();
@@ -181,7 +181,7 @@ export class RemoteSubscription implements EventSource {
 
   /** Marks deliveries that a transaction has settled. Ids of other subscriptions are ignored. */
   answered(deliveryIds: readonly string[]): void {
-    for (const deliveryId of deliveryIds) this.#inWork.get(deliveryId)?.answeredElsewhere();
+    for (const deliveryId of deliveryIds) this.#inProgress.get(deliveryId)?.answeredElsewhere();
   }
 
   #taken(): void {
@@ -198,14 +198,14 @@ export class RemoteSubscription implements EventSource {
    * events or bring events of higher priority. Yielding also sends pending acknowledgements before
    * the next handlers block again.
    */
-  async #readOn(): Promise<void> {
+  async #yieldIfBlocked(): Promise<void> {
     const { clock } = this.#parts;
     const since = this.#takenAt;
     if (since === undefined || clock.monotonic() - since < BLOCKED_MS) return;
-    this.#deafSince ??= since;
+    this.#blockedSince ??= since;
     // Wait two ticks, because sockets are polled between them.
     for (let turn = 0; turn < 2; turn++) await new Promise<void>((done) => clock.soon(done));
-    this.#deafSince = undefined;
+    this.#blockedSince = undefined;
   }
 
   /**
@@ -233,15 +233,17 @@ export class RemoteSubscription implements EventSource {
    * consumer collects events before it acknowledges them, and would otherwise stall.
    */
   #askForMore(): void {
-    const held = this.#inWork.size;
+    const held = this.#inProgress.size;
     if (this.#request.max_buffer_size > 0 || held < this.#parts.handlers) return;
     if (held < this.#credits || this.#stream === undefined) return;
     this.#credits = Math.min(2 * held + this.#parts.handlers, creditsMax);
-    this.#tell({ max_buffer_size: this.#credits });
+    this.#sendRequest({ max_buffer_size: this.#credits });
   }
 
-  #tell(more: Partial<SubscribeRequest>): void {
-    const occupied = { occupied_handlers: Math.min(this.#strays.size, this.#parts.handlers) };
+  #sendRequest(more: Partial<SubscribeRequest>): void {
+    const occupied = {
+      occupied_handlers: Math.min(this.#revokedInProgress.size, this.#parts.handlers),
+    };
     const request = { ...this.#request, ...occupied, ...more };
     this.#stream?.write(messageDefinition("SubscribeRequest").serialize(request));
   }
@@ -272,8 +274,8 @@ export class RemoteSubscription implements EventSource {
     this.#credits = 0;
     this.#isByPriority = false;
     stream.on("metadata", (metadata: Metadata) => {
-      this.#isByPriority = metadata.get(byPriorityMetadata).length > 0;
-      const [warning] = metadata.get(warningMetadata);
+      this.#isByPriority = metadata.get(byPriorityHeader).length > 0;
+      const [warning] = metadata.get(warningHeader);
       if (warning !== undefined && !this.#wasOpen) this.#parts.warn(warning.toString());
       this.#wasOpen = true;
       this.#lostAt = undefined;
@@ -281,18 +283,18 @@ export class RemoteSubscription implements EventSource {
       this.#retries = 0;
       // Leases may have expired while disconnected. Extending them detects that and notifies the
       // handlers.
-      for (const event of this.#inWork.values()) event.keep();
+      for (const event of this.#inProgress.values()) event.keep();
     });
     stream.on("data", (message: Buffer) => {
       if (this.#stream !== stream || this.#end !== undefined) return;
       this.#received(message);
       if (this.#checking === 0 && this.#currentOwner() !== this.#owner) this.#followTopic(stream);
     });
-    stream.on("error", (failure: ServiceError) => this.#lost(stream, errorOfStatus(failure)));
+    stream.on("error", (failure: ServiceError) => this.#lost(stream, errorFromStatus(failure)));
     stream.on("end", () => {
       this.#lost(stream, new CronosError("UNAVAILABLE", "Subscribe: the server ended the stream"));
     });
-    this.#tell({
+    this.#sendRequest({
       // `replay` moves the group's position, which must not happen again on reconnecting.
       replay: this.#request.replay && !this.#wasOpen,
       ...(this.#isPrivate && this.#retryMs > 0 ? { resume_id: this.#resumeId } : {}),
@@ -312,15 +314,15 @@ export class RemoteSubscription implements EventSource {
     }
     const { acks, clock } = this.#parts;
     const onAnswered = (): void => {
-      this.#inWork.delete(deliveryId);
+      this.#inProgress.delete(deliveryId);
       this.#unsettled.add(deliveryId);
-      if (this.#strays.delete(deliveryId)) this.#tell({});
+      if (this.#revokedInProgress.delete(deliveryId)) this.#sendRequest({});
     };
     const onLost = (): void => this.#revoked(deliveryId, lostReason(event));
     const onSettled = (): boolean => this.#unsettled.delete(deliveryId);
     const listener = { onAnswered, onSettled, onLost };
-    const receivedAt = this.#deafSince ?? clock.monotonic();
-    const parts = { acks, clock, ...listener, isReturning: this.#isReturning, receivedAt };
+    const receivedAt = this.#blockedSince ?? clock.monotonic();
+    const parts = { acks, clock, ...listener, isReturning: this.#canResume, receivedAt };
     const event = new RemoteEvent(delivery, { ...parts, group: this.#group });
     this.#fetched.push(event, this.#isByPriority ? event.priority : 0);
     this.#wakeSoon();
@@ -328,10 +330,10 @@ export class RemoteSubscription implements EventSource {
 
   #revoked(deliveryId: string, reason: string): void {
     const takenAway = new CronosError("CLOSED", `Delivery was revoked: ${reason}`);
-    this.#inWork.get(deliveryId)?.takeAway(takenAway);
-    if (this.#inWork.delete(deliveryId)) {
-      this.#strays.add(deliveryId);
-      this.#tell({});
+    this.#inProgress.get(deliveryId)?.takeAway(takenAway);
+    if (this.#inProgress.delete(deliveryId)) {
+      this.#revokedInProgress.add(deliveryId);
+      this.#sendRequest({});
     }
     for (const event of this.#fetched) {
       if (event.deliveryId !== deliveryId) continue;
@@ -345,7 +347,7 @@ export class RemoteSubscription implements EventSource {
     if (this.#stream !== stream || this.#end !== undefined) return;
     this.#stream = undefined;
     this.#fetched.clear();
-    if (!this.#isReturning || !isWorthRetrying(error) || this.#isLostForGood()) {
+    if (!this.#canResume || !isWorthRetrying(error) || this.#hasRetryTimeExpired()) {
       this.#finish({ error });
       return;
     }
@@ -363,7 +365,7 @@ export class RemoteSubscription implements EventSource {
   }
 
   /** Whether the subscription can resume on a new connection. */
-  get #isReturning(): boolean {
+  get #canResume(): boolean {
     if (!this.#isPrivate) return true;
     return this.#retryMs > 0 && (this.#resumeId !== "" || !this.#wasOpen);
   }
@@ -371,7 +373,7 @@ export class RemoteSubscription implements EventSource {
   /**
    * Returns whether to stop reconnecting. A group member never stops, as its position is stored.
    */
-  #isLostForGood(): boolean {
+  #hasRetryTimeExpired(): boolean {
     const now = this.#parts.clock.monotonic();
     this.#lostAt ??= now;
     return this.#isPrivate && now - this.#lostAt > this.#retryMs;

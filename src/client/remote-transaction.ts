@@ -17,12 +17,12 @@ import { wallTime } from "../ports/machine-time.ts";
 import { encodeData } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValue } from "../protocols/grpc/messages/data-values.ts";
 import type { DataValueMessage } from "../protocols/grpc/messages/messages.ts";
-import { errorOfStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
-import { encodePublish, refusalOf, tracedMeta } from "./encode-publish.ts";
+import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
+import { encodePublish, eventValidationError, tracedMeta } from "./encode-publish.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 import { documentsInTransaction } from "./remote-documents.ts";
 import { homeNamespace, remoteNamespace } from "./remote-data.ts";
-import { isNotLeading } from "./retries.ts";
+import { isNotLeaderError } from "./retries.ts";
 import { AwaitedCalls } from "../engine/library/awaited-calls.ts";
 import type {
   CoreTransaction,
@@ -39,23 +39,23 @@ interface Waiting {
 }
 
 /** Called with the deliveries that a transaction has settled. */
-export type OnAnswered = (deliveryIds: readonly string[]) => void;
+export type OnDeliveriesSettled = (deliveryIds: readonly string[]) => void;
 
 export class RemoteTransactionStream implements TransactionConnection<CoreTransaction> {
   readonly #calls: RemoteCalls;
   readonly #stream: ClientDuplexStream<object, object>;
-  readonly #onAnswered: OnAnswered;
+  readonly #onAnswered: OnDeliveriesSettled;
   readonly #clock: Clock;
   readonly #waiting = new Fifo<Waiting>();
   #lost: CronosError | undefined;
 
-  constructor(calls: RemoteCalls, onAnswered: OnAnswered, clock: Clock) {
+  constructor(calls: RemoteCalls, onAnswered: OnDeliveriesSettled, clock: Clock) {
     this.#clock = clock;
     this.#calls = calls;
     this.#onAnswered = onAnswered;
     this.#stream = calls.converse("DataService", "Transact");
     this.#stream.on("data", (answer: DataValueMessage) => this.#waiting.shift()?.resolve(answer));
-    this.#stream.on("error", (failure: ServiceError) => this.#end(errorOfStatus(failure)));
+    this.#stream.on("error", (failure: ServiceError) => this.#end(errorFromStatus(failure)));
     this.#stream.on("end", () => {
       this.#end(new CronosError("UNAVAILABLE", "Transaction has lost its connection"));
     });
@@ -69,8 +69,8 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
     const operations = new AwaitedCalls();
     const answered: string[] = [];
     let isOver = false;
-    const ask: Ask = async (request) => {
-      if (!isOver) return this.#ask(request);
+    const ask: SendRequest = async (request) => {
+      if (!isOver) return this.#request(request);
       throw transactionEndedError(request.operation);
     };
     return {
@@ -82,16 +82,16 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
   }
 
   async begin(isExclusive: boolean): Promise<void> {
-    await this.#ask(requestOf("begin", isExclusive ? ["exclusive"] : []));
+    await this.#request(requestOf("begin", isExclusive ? ["exclusive"] : []));
   }
 
   async commit(token: string): Promise<void> {
-    await this.#ask(requestOf("commit", [token]));
+    await this.#request(requestOf("commit", [token]));
   }
 
   async rollback(): Promise<boolean> {
     // If the connection is lost, the server rolls back by itself.
-    if (!this.isLost) await this.#ask(requestOf("rollback")).catch(() => this.close());
+    if (!this.isLost) await this.#request(requestOf("rollback")).catch(() => this.close());
     return !this.isLost;
   }
 
@@ -100,7 +100,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
   }
 
   /** Sends a request. Resolves with the value in the response, or rejects with its error. */
-  async #ask(request: Request): Promise<DataValueMessage> {
+  async #request(request: Request): Promise<DataValueMessage> {
     const answer = await new Promise<DataValueMessage>((resolve, reject) => {
       if (this.#lost !== undefined) {
         reject(this.#lost);
@@ -113,7 +113,7 @@ export class RemoteTransactionStream implements TransactionConnection<CoreTransa
     if (code === undefined) return value ?? {};
     const known = isErrorCode(code.text) ? code.text : "INTERNAL";
     const error = new CronosError(known, message?.text ?? "");
-    if (isNotLeading(error)) this.#leave(error);
+    if (isNotLeaderError(error)) this.#leave(error);
     throw error;
   }
 
@@ -139,14 +139,14 @@ interface Request {
   readonly arguments: readonly DataValueMessage[];
 }
 
-type Ask = (request: Request) => Promise<DataValueMessage>;
+type SendRequest = (request: Request) => Promise<DataValueMessage>;
 
 function requestOf(operation: string, args: readonly DataValue[] = [], namespace = ""): Request {
   return { operation, namespace, arguments: args.map(encodeData) };
 }
 
 /** Builds a transaction's operations on `ask`. Settled delivery ids are appended to `answered`. */
-function dataOver(ask: Ask, answered: string[], now: number): TransactionData {
+function dataOver(ask: SendRequest, answered: string[], now: number): TransactionData {
   const calls = {
     call: async <Answer>(_service: string, _name: string, request: object = {}) => {
       return (await ask(request as Request)) as Answer;
@@ -189,7 +189,7 @@ function eventsOver(
   return {
     publish: async (event, options = {}) => {
       // Pass a dummy current time. The server, which has the clock, detects times given in seconds.
-      const refusal = refusalOf(event, 1);
+      const refusal = eventValidationError(event, 1);
       if (refusal !== undefined) throw refusal;
       const { topic, id, at, priority } = event;
       const payload = textOfNumber(event.payload);
@@ -203,7 +203,7 @@ function eventsOver(
       checkBatchEventCount(children.length);
       const now = wallTime();
       for (const event of [join, ...children]) {
-        const refusal = refusalOf(event, now);
+        const refusal = eventValidationError(event, now);
         if (refusal !== undefined) throw refusal;
       }
       const encoded = [children, [join]].map((events) => encodePublish(events, { now }));

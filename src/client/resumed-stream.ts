@@ -1,6 +1,6 @@
 /** Wraps a response stream so that it reopens after a lost connection, if retries are enabled. */
 import { isCronosError } from "../base/errors.ts";
-import { errorOfFailure } from "../protocols/grpc/messages/grpc-status.ts";
+import { convertGrpcError } from "../protocols/grpc/messages/grpc-status.ts";
 import type { RemoteCalls } from "./remote-calls.ts";
 
 export interface StreamCall {
@@ -21,7 +21,7 @@ interface Resumption<Item> {
  * Returns an iterator over the decoded responses. If `first` is omitted, the first next() opens the
  * call. return() also ends a pending next().
  */
-export function resumedStream<Item>(resumption: Resumption<Item>, first?: StreamCall) {
+export function resumableStream<Item>(resumption: Resumption<Item>, first?: StreamCall) {
   const { retries, open, decode, canResume, onEnd } = resumption;
   let call = first;
   let hasEnded = false;
@@ -40,7 +40,7 @@ export function resumedStream<Item>(resumption: Resumption<Item>, first?: Stream
         return done === true || hasEnded ? end() : { done: false, value: decode(value) };
       } catch (failure) {
         if (hasEnded) return end();
-        const error = errorOfFailure(failure);
+        const error = convertGrpcError(failure);
         if (canResume?.() === false || !isCronosError(error) || !(await retries.again(error))) {
           onEnd?.();
           throw error;

@@ -3,12 +3,12 @@ import { test } from "node:test";
 import { CronosError } from "../base/errors.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { dataOperations } from "../protocols/grpc/services/data-operations.ts";
-import { isReading, Retries } from "./retries.ts";
+import { isReadOnlyCall, CallRetries } from "./retries.ts";
 import type { ServerChannel } from "./server-channel.ts";
 
 test("isReading() identifies the read-only data operations", () => {
   for (const [operation, { operation: row }] of dataOperations) {
-    const isKnown = isReading("Call", { operation });
+    const isKnown = isReadOnlyCall("Call", { operation });
     // A wait for a result is repeated by remote-result.ts, with the time that is left.
     assert.equal(isKnown, !row.writes([]) && operation !== "events.result", operation);
   }
@@ -26,14 +26,14 @@ const calls = [
 
 for (const [service, name, expected] of calls) {
   test(`isReading() of ${service}.${name}`, () => {
-    assert.equal(isReading(name, {}), expected);
+    assert.equal(isReadOnlyCall(name, {}), expected);
   });
 }
 
-test("Retries counts the time that the first attempt waited for a connection", async () => {
+test("CallRetries counts the time that the first attempt waited for a connection", async () => {
   const clock = new SimulatedClock();
   const channel = { moved: async () => {} } as ServerChannel;
-  const retries = new Retries({ channel, clock, retryMs: 30_000 });
+  const retries = new CallRetries({ channel, clock, retryMs: 30_000 });
   const calledAt = clock.monotonic();
   const answers: boolean[] = [];
   for (let count = 0; count < 3; count++) {

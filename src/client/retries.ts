@@ -15,7 +15,7 @@ import type { ServerChannel } from "./server-channel.ts";
 /**
  * Returns whether the call only reads. Watches are excluded, because a retry could miss changes.
  */
-export function isReading(rpc: string, request: object): boolean {
+export function isReadOnlyCall(rpc: string, request: object): boolean {
   const { writes, rule } = operationOfRpc(rpc, request);
   return !writes([]) && rule?.categories.includes("blocking") !== true;
 }
@@ -36,7 +36,11 @@ const refusals: ReadonlySet<ErrorCode> = new Set(["READ_ONLY", "FENCED", "CLOSED
  * which is a single transaction. Other calls may have committed some transactions before one was
  * rejected.
  */
-export function isRefusal(error: CronosError, rpc: string, request: object): boolean {
+export function wasRejectedWithoutEffect(
+  error: CronosError,
+  rpc: string,
+  request: object,
+): boolean {
   const wasRejected = wasNotRun(error) || refusals.has(error.code);
   return (
     wasRejected && rpc === "Call" && !String(fieldOf(request, "operation")).startsWith("events.")
@@ -44,11 +48,11 @@ export function isRefusal(error: CronosError, rpc: string, request: object): boo
 }
 
 /** Returns whether the error suggests that the server is no longer the leader. */
-export function isNotLeading({ code }: CronosError): boolean {
+export function isNotLeaderError({ code }: CronosError): boolean {
   return code === "UNAVAILABLE" || code === "FENCED";
 }
 
-export interface RetriesOptions {
+export interface CallRetriesOptions {
   readonly channel: ServerChannel;
   readonly clock: Clock;
   /** How long after its first failure a call is still retried. */
@@ -56,11 +60,11 @@ export interface RetriesOptions {
 }
 
 /** The retry state of one call. */
-export class Retries {
-  readonly #options: RetriesOptions;
+export class CallRetries {
+  readonly #options: CallRetriesOptions;
   #failedAt: number | undefined;
 
-  constructor(options: RetriesOptions) {
+  constructor(options: CallRetriesOptions) {
     this.#options = options;
   }
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { serverAddresses } from "./server-addresses.ts";
+import { parseServerAddresses } from "./server-addresses.ts";
 
 const good: readonly (readonly [given: unknown, addresses: readonly string[]])[] = [
   ["a:9000", ["a:9000"]],
@@ -15,7 +15,7 @@ const good: readonly (readonly [given: unknown, addresses: readonly string[]])[]
 
 for (const [given, addresses] of good) {
   test(`serverAddresses() of ${JSON.stringify(given)}`, () => {
-    assert.deepEqual(serverAddresses(given), addresses);
+    assert.deepEqual(parseServerAddresses(given), addresses);
   });
 }
 
@@ -31,6 +31,6 @@ const wrong: readonly (readonly [given: unknown, named: string])[] = [
 for (const [given, named] of wrong) {
   test(`serverAddresses() refuses ${JSON.stringify(given)}`, () => {
     const message = `Address must be "host:port" of the server's gRPC interface: got ${named}`;
-    assert.throws(() => serverAddresses(given), { code: "INVALID_ARGUMENT", message });
+    assert.throws(() => parseServerAddresses(given), { code: "INVALID_ARGUMENT", message });
   });
 }

@@ -24,7 +24,7 @@ const CONNECT_MS_MAX = 16_000;
 /**
  * The connection timeout with a single address, where giving up early would only fail the calls.
  */
-const CONNECT_MS_OF_ONE = 10_000;
+const SINGLE_ADDRESS_CONNECT_MS = 10_000;
 
 /** The upper bound of the random pause before the next address, once all have failed. */
 const BACKOFF = { firstMs: 100, maxMs: 1_000 };
@@ -111,7 +111,7 @@ export class ServerChannel {
       const client = this.#client;
       const isOnly = this.#options.addresses.length === 1;
       const until = isOnly ? deadline : Math.min(deadline, clock.now() + this.#connectMs);
-      const failure = isOnly ? await isReady(client, until) : await connects(client, until);
+      const failure = isOnly ? await waitForReady(client, until) : await tryConnect(client, until);
       if (failure === undefined || clock.now() >= deadline || this.#isClosed) return failure;
       this.leave(client);
       await this.#moving;
@@ -125,7 +125,7 @@ export class ServerChannel {
 
   get #connectMs(): number {
     const { length } = this.#options.addresses;
-    if (length === 1) return CONNECT_MS_OF_ONE;
+    if (length === 1) return SINGLE_ADDRESS_CONNECT_MS;
     const rounds = Math.floor(this.#failures / length);
     return backoffMs({ firstMs: CONNECT_MS_MIN, maxMs: CONNECT_MS_MAX }, rounds);
   }
@@ -166,12 +166,12 @@ function stateOf(client: Client): connectivityState {
   return client.getChannel().getConnectivityState(false);
 }
 
-function isReady(client: Client, deadline: number): Promise<Error | undefined> {
+function waitForReady(client: Client, deadline: number): Promise<Error | undefined> {
   return new Promise((resolve) => client.waitForReady(deadline, resolve));
 }
 
-/** Waits for a connection like isReady(), but gives up as soon as an attempt fails. */
-function connects(client: Client, deadline: number): Promise<Error | undefined> {
+/** Waits for a connection like waitForReady(), but gives up as soon as an attempt fails. */
+function tryConnect(client: Client, deadline: number): Promise<Error | undefined> {
   const channel = client.getChannel();
   return new Promise((resolve) => {
     const check = (): void => {

@@ -18,7 +18,7 @@ const connectTls = fields<ConnectTls>({
 });
 
 /** Validates the `tls` option of connect(). `true` enables TLS with the defaults. */
-export const tlsOption: Shape = {
+export const tlsOptionShape: Shape = {
   ...connectTls,
   expected: `true or ${connectTls.expected}`,
   accepts: (given) => typeof given === "boolean" || connectTls.accepts(given),
@@ -92,7 +92,7 @@ const faults: readonly (readonly [RegExp, string])[] = [
 const ended = /Failed to connect|ECONNRESET|EPIPE|socket disconnected/;
 
 /** Explains a failed TLS connection, or returns undefined if the failure is unrelated to TLS. */
-export function tlsFault(details: string, tls: true | ConnectTls): string | undefined {
+export function explainTlsFailure(details: string, tls: true | ConnectTls): string | undefined {
   const known = faults.find(([pattern]) => pattern.test(details))?.[1];
   if (known !== undefined || !ended.test(details)) return known;
   const own =

@@ -6,11 +6,11 @@
 import { status } from "@grpc/grpc-js";
 import type { Metadata, StatusObject } from "@grpc/grpc-js";
 import { toCronosError } from "../base/errors.ts";
-import type { Method } from "../protocols/grpc/messages/proto-file.ts";
+import type { RpcMethod } from "../protocols/grpc/messages/proto-file.ts";
 import type { EnvelopeChannel } from "./envelope-channel.ts";
 
 export interface UnaryRequest {
-  readonly method: Method;
+  readonly method: RpcMethod;
   /** The request message, or a Buffer if it is already encoded. */
   readonly request: object;
   readonly metadata: Metadata;
@@ -18,11 +18,11 @@ export interface UnaryRequest {
 }
 
 /** The result of one attempt at a call. */
-export type Outcome =
+export type CallOutcome =
   | { readonly answer: object }
   | { readonly failure: StatusObject; readonly wasSent: boolean };
 
-export function callOnce(channel: EnvelopeChannel, asked: UnaryRequest): Promise<Outcome> {
+export function callOnce(channel: EnvelopeChannel, asked: UnaryRequest): Promise<CallOutcome> {
   const { method, request, metadata, signal } = asked;
   const bytes = Buffer.isBuffer(request) ? request : method.requestSerialize(request);
   const call = channel.createCall(method.path);
@@ -46,7 +46,7 @@ export function callOnce(channel: EnvelopeChannel, asked: UnaryRequest): Promise
   });
 }
 
-function decoded(method: Method, answer: Buffer | undefined, ended: StatusObject): Outcome {
+function decoded(method: RpcMethod, answer: Buffer | undefined, ended: StatusObject): CallOutcome {
   let details = "No message received";
   try {
     if (answer !== undefined) return { answer: method.responseDeserialize(answer) };

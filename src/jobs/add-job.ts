@@ -13,8 +13,8 @@ import { RETRY_TAG } from "../models/events/messages/retry-policy.ts";
 import { RealRandom } from "../ports/real-random.ts";
 import { addOptionsShape, batchOptionsShape, jobCallShape, jobShape } from "./job-arguments.ts";
 import { JobHandle } from "./job-handle.ts";
-import type { Awaitable, JobStore, Writer } from "./job-store.ts";
-import { allOf, andThen } from "./job-store.ts";
+import type { Awaitable, JobStore, JobTransaction } from "./job-store.ts";
+import { resolveAll, andThen } from "./job-store.ts";
 import { checkJson, toJson } from "./json-values.ts";
 
 /**
@@ -27,7 +27,7 @@ const random = new RealRandom();
 /** Random bytes for many ids. A system call for each id would cost more than publishing the job. */
 const pool = { bytes: Buffer.alloc(0), used: 0 };
 
-interface Publisher extends Pick<Writer, "isSync"> {
+interface Publisher extends Pick<JobTransaction, "isSync"> {
   readonly events: { publish(event: AnyEventInput, options: PublishOptions): unknown };
 }
 
@@ -50,7 +50,7 @@ export function addJob(
 
 export function addBatch(
   store: JobStore,
-  { events, isSync }: Writer,
+  { events, isSync }: JobTransaction,
   ...[id, calls, options]: Parameters<JobsScope["batch"]>
 ): Awaitable<Handle<unknown>> {
   checkId("jobs.batch() id", id);
@@ -60,7 +60,7 @@ export function addBatch(
   const { then: last, onFailure } = options;
   const meta = { ...last.options.meta, [BATCH_TAG]: id };
   const joinCall = { ...last, options: { ...last.options, id: last.options.id ?? id, meta } };
-  return andThen(allOf([joinCall, ...calls].map((call) => eventOf(call, isSync))), (all) => {
+  return andThen(resolveAll([joinCall, ...calls].map((call) => eventOf(call, isSync))), (all) => {
     const join = must(all[0]);
     const started: unknown = events.startBatch({ id, join, children: all.slice(1), onFailure });
     return andThen(started, () => new JobHandle(store, join.topic, join.id));

@@ -3,7 +3,7 @@ import { isError } from "../base/any-realm.ts";
 import { PermanentError } from "../base/permanent-error.ts";
 import type { DatabaseClock } from "../engine/library/database-api.ts";
 
-export interface CollectorOptions<Item> {
+export interface JobCollectorOptions<Item> {
   readonly clock: DatabaseClock;
   readonly size: number;
   readonly waitMs: number;
@@ -20,12 +20,12 @@ interface Waiting<Item> {
 }
 
 export class JobCollector<Item extends { readonly run: { readonly signal: AbortSignal } }> {
-  readonly #options: CollectorOptions<Item>;
+  readonly #options: JobCollectorOptions<Item>;
   readonly #waiting: Waiting<Item>[] = [];
   #calls = 0;
   #isClosing = false;
 
-  constructor(options: CollectorOptions<Item>) {
+  constructor(options: JobCollectorOptions<Item>) {
     this.#options = options;
   }
 

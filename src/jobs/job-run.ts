@@ -12,7 +12,7 @@ import type { FailurePolicy } from "../models/events/topics/topic.ts";
 import { BATCH_TAG } from "./add-job.ts";
 import type { JobStore } from "./job-store.ts";
 import { fromJson, toJson } from "./json-values.ts";
-import { untilAvailable } from "./until-available.ts";
+import { retryUntilAvailable } from "./until-available.ts";
 
 const CHILDREN_PER_PAGE = 1000;
 
@@ -70,7 +70,7 @@ export class JobRun implements Run {
     do {
       const query = { id, after, limit: CHILDREN_PER_PAGE };
       const read = () => this.#store.data().events.listBatchChildren(query);
-      const page: Page<BatchChild> = await untilAvailable(read, this.signal);
+      const page: Page<BatchChild> = await retryUntilAvailable(read, this.signal);
       for (const child of page.items) {
         if (child.state === "cancelled") yield { ...child, error: "Job was cancelled" };
         else if (child.result === undefined) yield child;

@@ -17,9 +17,9 @@ export interface JobStore {
    * used.
    */
   data(): Pick<Namespace, "events" | "bucket">;
-  transact<T>(run: (writer: Writer, tx: RemoteTransaction) => Promise<T>): Promise<T>;
+  transact<T>(run: (writer: JobTransaction, tx: RemoteTransaction) => Promise<T>): Promise<T>;
   /** Runs a transaction of the cheapest kind that the database supports. */
-  write<T>(run: (writer: Writer) => Awaitable<T>): Promise<T>;
+  write<T>(run: (writer: JobTransaction) => Awaitable<T>): Promise<T>;
   /** The callbacks to run when the database begins to close. */
   readonly onClosing: Set<() => void>;
 }
@@ -27,7 +27,7 @@ export interface JobStore {
 /**
  * A synchronous or asynchronous transaction. Code that supports both chains calls with andThen().
  */
-export interface Writer {
+export interface JobTransaction {
   readonly now: number;
   readonly isSync: boolean;
   readonly events: EventsScope | RemoteTransactionEvents;
@@ -39,6 +39,6 @@ export function andThen<T, U>(value: Awaitable<T>, next: (value: T) => Awaitable
   return isThenable(value) ? (value as Promise<T>).then(next) : next(value);
 }
 
-export function allOf<T>(values: readonly Awaitable<T>[]): Awaitable<readonly T[]> {
+export function resolveAll<T>(values: readonly Awaitable<T>[]): Awaitable<readonly T[]> {
   return values.some(isThenable) ? Promise.all(values) : (values as T[]);
 }

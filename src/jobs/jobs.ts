@@ -12,9 +12,9 @@ import { JobHandle } from "./job-handle.ts";
 import { JobRun } from "./job-run.ts";
 import type { JobStore } from "./job-store.ts";
 import { andThen } from "./job-store.ts";
-import { parseInput, payloadText, resultToJson } from "./json-values.ts";
+import { parseHandlerInput, payloadText, resultToJson } from "./json-values.ts";
 import type { WorkerPlan } from "./prepared-worker.ts";
-import { preparedWorker } from "./prepared-worker.ts";
+import { startWorkerWithSetup } from "./prepared-worker.ts";
 
 /** The maximum concurrency that events.work() allows. */
 const JOBS_IN_PROGRESS_MAX = 10_000;
@@ -41,7 +41,7 @@ export function jobsApi(store: JobStore): JobsApi {
     },
     work: (job, options, handler) => {
       checkWork("jobs.work()", [job, options, handler]);
-      return preparedWorker(store, planOf(store, job, { options, handler }));
+      return startWorkerWithSetup(store, planOf(store, job, { options, handler }));
     },
     workMany: (job, given, handler) => {
       checkWork("jobs.workMany()", [job, given, handler]);
@@ -55,7 +55,7 @@ export function jobsApi(store: JobStore): JobsApi {
         options: { ...rest, concurrency: size * concurrency },
         handler: (data, run) => collector.add({ data, run }),
       });
-      return preparedWorker(store, { ...plan, onClosing: () => collector.close() });
+      return startWorkerWithSetup(store, { ...plan, onClosing: () => collector.close() });
     },
   };
 }
@@ -84,7 +84,7 @@ function planOf<In>(
       await store.data().events.setFailurePolicy(topic, { retry, deadLetterTopic });
     },
     handle: (event) => {
-      return andThen(parseInput(payloadText(event), check), (data) => {
+      return andThen(parseHandlerInput(payloadText(event), check), (data) => {
         const result = work.handler(data, new JobRun(store, event, job));
         return isThenable(result) ? Promise.resolve(result).then(encode) : encode(result);
       });

@@ -56,7 +56,7 @@ export function fromJson(json: string): Json {
   }
 }
 
-export interface Validation<T> {
+export interface SchemaCheck<T> {
   readonly field: string;
   readonly schema: StandardSchema<T> | undefined;
 }
@@ -65,7 +65,7 @@ export interface Validation<T> {
  * Checks a value before it is stored, in the form in which its handler will get it. Throws
  * INVALID_ARGUMENT.
  */
-export function checkJson(json: string, check: Validation<unknown>, isSync: boolean) {
+export function checkJson(json: string, check: SchemaCheck<unknown>, isSync: boolean) {
   if (check.schema === undefined) return undefined;
   const fail = (message: string): Error => new CronosError("INVALID_ARGUMENT", message);
   const checked = validated(JSON.parse(json), check, fail);
@@ -76,7 +76,7 @@ export function checkJson(json: string, check: Validation<unknown>, isSync: bool
 }
 
 /** Parses and validates a handler's input. Throws PermanentError if the input is invalid. */
-export function parseInput<T>(json: string, check: Validation<T>): Awaitable<T> {
+export function parseHandlerInput<T>(json: string, check: SchemaCheck<T>): Awaitable<T> {
   let value: unknown;
   try {
     value = JSON.parse(json);
@@ -92,7 +92,7 @@ export function payloadText({ payload }: StoredEvent): string {
 
 function validated<T>(
   value: unknown,
-  { field, schema }: Validation<T>,
+  { field, schema }: SchemaCheck<T>,
   fail: (message: string) => Error,
 ): Awaitable<T> {
   if (schema === undefined) return value as T;

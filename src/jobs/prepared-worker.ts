@@ -3,7 +3,7 @@
  */
 import type { EventDelivery, EventWorker, WorkOptions } from "../engine/events/events-api.ts";
 import type { JobStore } from "./job-store.ts";
-import { untilAvailable } from "./until-available.ts";
+import { retryUntilAvailable } from "./until-available.ts";
 
 export interface WorkerPlan {
   readonly options: WorkOptions;
@@ -14,10 +14,12 @@ export interface WorkerPlan {
   onClosing?(): void;
 }
 
-export function preparedWorker(store: JobStore, plan: WorkerPlan): EventWorker {
+export function startWorkerWithSetup(store: JobStore, plan: WorkerPlan): EventWorker {
   const closing = new AbortController();
   let isPrepared = false;
-  const prepared = untilAvailable(plan.prepare, closing.signal).then(() => (isPrepared = true));
+  const prepared = retryUntilAvailable(plan.prepare, closing.signal).then(
+    () => (isPrepared = true),
+  );
   // Avoid an unhandled rejection if work() throws before the handler below is attached.
   prepared.catch(() => {});
   const worker = store.data().events.work(plan.options, (event) => {

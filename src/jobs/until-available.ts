@@ -8,7 +8,10 @@ const PAUSE_MS = 250;
 /** Pauses use the real clock, because a simulated clock would not advance while the call waits. */
 const realClock = new RealClock();
 
-export async function untilAvailable<T>(call: () => Promise<T>, signal?: AbortSignal): Promise<T> {
+export async function retryUntilAvailable<T>(
+  call: () => Promise<T>,
+  signal?: AbortSignal,
+): Promise<T> {
   for (;;) {
     try {
       return await call();

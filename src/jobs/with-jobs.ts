@@ -19,7 +19,7 @@ import { syncOrAsyncTransact } from "../engine/library/either-transact.ts";
 import { checkNamespace } from "../engine/library/transact-arguments.ts";
 import { isInAsyncTransaction } from "../engine/library/transaction-slots.ts";
 import { addBatch, addJob } from "./add-job.ts";
-import type { JobStore, Writer } from "./job-store.ts";
+import type { JobStore, JobTransaction } from "./job-store.ts";
 import { jobsApi } from "./jobs.ts";
 import { workflowsApi, workflowWrites } from "./workflows/workflows.ts";
 
@@ -27,7 +27,7 @@ import { workflowsApi, workflowWrites } from "./workflows/workflows.ts";
  * The attempt limit of internal transactions. It is high because many signals or children of one
  * run can conflict with each other, although one of them always commits.
  */
-const OWN_TRIES = 1000;
+const INTERNAL_TRANSACTION_TRIES = 1000;
 
 /** Builds the database object that open() returns. */
 export function libraryDatabase(engine: EmbeddedDatabase): Database {
@@ -46,14 +46,18 @@ export function withJobs(
     data: () => (namespace === undefined ? db : coreNamespace(namespace)),
     transact: (run) => {
       const place = { clock, namespace, isSync: false };
-      return forms.async((tx) => run(writerOf(tx, place), tx), { tries: OWN_TRIES });
+      return forms.async((tx) => run(writerOf(tx, place), tx), {
+        tries: INTERNAL_TRANSACTION_TRIES,
+      });
     },
     write: async (run) => {
       // A nested call must fail in an embedded database as it does over the network.
       const sync = isInAsyncTransaction() ? undefined : core.sync;
       const place = { clock, namespace, isSync: sync !== undefined };
       if (sync !== undefined) return sync((tx) => run(writerOf(tx, place)));
-      return core.async(async (tx) => run(writerOf(tx, place)), { tries: OWN_TRIES });
+      return core.async(async (tx) => run(writerOf(tx, place)), {
+        tries: INTERNAL_TRANSACTION_TRIES,
+      });
     },
   });
   const forms = transactWithJobs(core, storeOf);
@@ -98,7 +102,7 @@ function extend(tx: CoreScope | CoreTransaction, storeOf: StoreOf, calls?: Await
   const bind = <Args extends unknown[]>(
     name: string,
     namespace: string | undefined,
-    write: (store: JobStore, writer: Writer, ...args: Args) => unknown,
+    write: (store: JobStore, writer: JobTransaction, ...args: Args) => unknown,
   ) => {
     return (...args: Args): unknown => {
       const store = storeOf(namespace);
@@ -131,7 +135,7 @@ function extend(tx: CoreScope | CoreTransaction, storeOf: StoreOf, calls?: Await
 function writerOf(
   tx: CoreScope | CoreTransaction,
   place: { clock: DatabaseClock; namespace: string | undefined; isSync: boolean },
-): Writer {
+): JobTransaction {
   const { clock, namespace, isSync } = place;
   return {
     now: clock.now(),

@@ -9,13 +9,13 @@ import { CronosError, toCronosError } from "../base/errors.ts";
 import { ThrottledWarnings } from "../engine/common/rare-warnings.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
 import type { ListenerTls, TlsCredentials } from "../protocols/tls-port.ts";
-import { readTls, tlsFilesNow } from "./config/read-tls.ts";
+import { readTls, tlsFilesSnapshot } from "./config/read-tls.ts";
 import type { CheckedTls } from "./config/read-tls.ts";
 import type { TlsFiles, TlsSettings } from "./config/server-config.ts";
 import type { ServerLog } from "./server.ts";
 
 /** Interval between two reads of the files. */
-const lookMs = 10_000;
+const pollMs = 10_000;
 /** How long before the expiry warnings start; at most a quarter of the certificate's lifetime. */
 const warnMsMax = 14 * 86_400_000;
 
@@ -45,10 +45,10 @@ export class Certificate implements ListenerTls {
     const { clock, log } = parts;
     this.#refusals = new ThrottledWarnings({ clock, warn: (message) => log.warn({}, message) });
     this.isOnly = files.isOnly;
-    this.#seen = tlsFilesNow(files);
+    this.#seen = tlsFilesSnapshot(files);
     this.#current = parts.checked ?? readTls(files);
     this.#warn();
-    this.#lookLater();
+    this.#schedulePoll();
   }
 
   get content(): TlsCredentials {
@@ -69,7 +69,7 @@ export class Certificate implements ListenerTls {
    * invalid, throws INVALID_ARGUMENT and keeps the old certificate.
    */
   reload(files: TlsFiles = this.#files): void {
-    const seen = tlsFilesNow(files);
+    const seen = tlsFilesSnapshot(files);
     if (seen !== undefined) return this.#use(files, seen);
     const { cert, key, ca } = this.#files;
     if (files.cert !== cert || files.key !== key || files.ca !== ca) {
@@ -87,16 +87,16 @@ export class Certificate implements ListenerTls {
     this.#timer?.cancel();
   }
 
-  #lookLater(): void {
-    this.#timer = this.#parts.clock.after(lookMs, () => {
-      this.#look();
+  #schedulePoll(): void {
+    this.#timer = this.#parts.clock.after(pollMs, () => {
+      this.#poll();
       this.#warn();
-      this.#lookLater();
+      this.#schedulePoll();
     });
   }
 
-  #look(): void {
-    const seen = tlsFilesNow(this.#files);
+  #poll(): void {
+    const seen = tlsFilesSnapshot(this.#files);
     if (seen === this.#seen || seen === undefined) return;
     this.#seen = seen;
     try {

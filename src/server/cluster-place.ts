@@ -13,7 +13,7 @@ import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 /**
  * Returns the options for joining the cluster. Throws INVALID_ARGUMENT for a bad TLS or login file.
  */
-export function clusterPlace(
+export function clusterJoinOptions(
   config: ServerConfig,
   cluster: ClusterConfig,
   shard = 0,
@@ -30,13 +30,13 @@ export function clusterPlace(
   const access = { servers, clusterName, monitors, tls, credentials, timeoutMs };
   const { logBytesMax = defaultLogBytesMax } = cluster;
   const own = { shard: String(shard), node: config.engine.nodeId, zone: cluster.zone };
-  return { ...access, ...own, logBytesMax, localServer: localServer(servers) };
+  return { ...access, ...own, logBytesMax, localServer: localNatsServer(servers) };
 }
 
 /**
  * Returns "host:port" of the NATS server on this machine, or undefined unless there is exactly one.
  */
-export function localServer(servers: readonly string[]): string | undefined {
+export function localNatsServer(servers: readonly string[]): string | undefined {
   const addresses = Object.values(networkInterfaces()).flatMap((each) => each ?? []);
   const own = new Set([hostname(), "localhost", ...addresses.map(({ address }) => address)]);
   const local = servers.map(hostAndPort).filter((server) => {

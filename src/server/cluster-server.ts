@@ -14,13 +14,13 @@ import { openNode } from "../engine/open/open-node.ts";
 import type { OpenNode, OpenNodeOptions } from "../engine/open/open-node.ts";
 import { sleep, within } from "../ports/sleep.ts";
 import { processesNeeded } from "../sharding/placement/plan.ts";
-import { clusterPlace } from "./cluster-place.ts";
+import { clusterJoinOptions } from "./cluster-place.ts";
 import type { LeaderRoute } from "../protocols/leader-route.ts";
 import { standaloneClusterView } from "../protocols/http/route.ts";
 import type { ClusterConfig, ServerConfig } from "./config/server-config.ts";
 import { LeaderRoutes } from "./leader-routes.ts";
 import { NodePorts } from "./node-ports.ts";
-import type { ServeCopy, ServedCopy } from "./processes/served-copy.ts";
+import type { ServeReplica, ServedReplica } from "./processes/served-copy.ts";
 import { reachableAddress } from "./reachable-address.ts";
 import { sendPoints } from "./send-points.ts";
 import { ServerBackups } from "./server-backups.ts";
@@ -46,16 +46,16 @@ export interface ClusterServerOptions {
    * The sharding hooks. They are set in the meta shard's process if the node has a process per
    * shard.
    */
-  readonly shards?: NodeShards;
+  readonly shards?: NodeShardHooks;
 }
 
-export interface NodeShards {
+export interface NodeShardHooks {
   readonly sharedPort: JoinedShards["sharedPort"];
   /** Connects the engine to the other shards when this node becomes the leader. */
   join(engine: Engine, context: ListenContext, node: OpenNode): Promise<JoinedShards>;
   /** Called when this node becomes a follower. Returns a function that stops following. */
   follow(engine: Engine, announced: () => ReplicaAssignment | undefined): () => void;
-  readonly serveCopy: ServeCopy;
+  readonly serveCopy: ServeReplica;
 }
 
 export class ClusterServer {
@@ -68,7 +68,7 @@ export class ClusterServer {
   /** The engine that was opened most recently. */
   #engine: Engine | undefined;
   /** The number of shards, as last read from the local copy of the database. */
-  #shardsInRows = 1;
+  #storedShardCount = 1;
   #isReady = false;
   #isStopping = false;
   #isCutOff = false;
@@ -178,7 +178,7 @@ export class ClusterServer {
       patienceMs,
       clock,
       settings: config.engine,
-      place: { ...clusterPlace(config, cluster), leaseProgram, shardCount },
+      place: { ...clusterJoinOptions(config, cluster), leaseProgram, shardCount },
       deadlines: cluster.deadlines,
       isShard: this.#options.shards !== undefined,
       warn: (message) => log.warn({}, message),
@@ -187,9 +187,9 @@ export class ClusterServer {
       lead: (open) => this.#lead(open),
       follow: (open, rows) => this.#follow(open, rows),
       onStream: (port, stream) => this.#ports.acceptRelayed(port, stream),
-      onRole: (role) => this.#hasRole(role),
+      onRole: (role) => this.#onRoleChange(role),
       onPause: (isPaused) => log.warn({}, isPaused ? pausedText : "Node has resumed serving"),
-      onCutOff: (isCutOff) => this.#hasContact(!isCutOff),
+      onCutOff: (isCutOff) => this.#onContactChange(!isCutOff),
       onError: ({ code, message }) => {
         log[code === "CORRUPTION" ? "error" : "warn"]({ code }, message);
       },
@@ -227,7 +227,7 @@ export class ClusterServer {
         this.#engine = engine = await open({ ...reports, sendPoints });
         if (shards !== undefined || this.#shardCount === 1) return engine;
         await engine.close();
-        throw this.#noProcesses();
+        throw this.#missingProcessesError();
       },
     });
     this.#ready(server);
@@ -237,12 +237,12 @@ export class ClusterServer {
   async #follow(...[open, { isEmpty = false }]: Parameters<Follow>) {
     const { config, parts, shards } = this.#options;
     let engine: Engine | undefined;
-    let copy: ServedCopy | undefined;
+    let copy: ServedReplica | undefined;
     const refresh: LeaderRoute["refresh"] = (what) => must(engine).refresh(what);
     const isPartial = (): boolean => {
       refresh("keys");
-      this.#shardsInRows = this.#shardCount;
-      return this.#shardsInRows > 1;
+      this.#storedShardCount = this.#shardCount;
+      return this.#storedShardCount > 1;
     };
     const showAll = async (): Promise<boolean> => {
       refresh("all");
@@ -269,7 +269,8 @@ export class ClusterServer {
       },
     });
     const stopFollowing = shards?.follow(must(engine), () => this.#assignment);
-    if (shards === undefined && isPartial()) parts.log.warn({}, this.#noProcesses().message);
+    if (shards === undefined && isPartial())
+      parts.log.warn({}, this.#missingProcessesError().message);
     this.#ready(server);
     this.#onFollowing();
     return {
@@ -311,18 +312,19 @@ export class ClusterServer {
    */
   #knownShards(): number {
     const replicas = this.#opened?.process?.roster.replicas;
-    return replicas === undefined ? this.#shardsInRows : shardCountOf(replicas);
+    return replicas === undefined ? this.#storedShardCount : shardCountOf(replicas);
   }
 
   /** Returns the current number of shards, after catching up with the leader if there is one. */
   async #countShards(): Promise<number> {
     await (await this.#node).catchUp().catch(() => undefined);
     this.#engine?.refresh("keys");
-    if (this.#options.shards === undefined && this.#shardCount > 1) throw this.#noProcesses();
+    if (this.#options.shards === undefined && this.#shardCount > 1)
+      throw this.#missingProcessesError();
     return this.#shardCount;
   }
 
-  #noProcesses(): CronosError {
+  #missingProcessesError(): CronosError {
     const count = this.#shardCount;
     const state = `The cluster has ${count} shards, so this node can only forward requests`;
     return new CronosError("INVALID_ARGUMENT", `${state}: start it with --processes ${count}`);
@@ -334,7 +336,7 @@ export class ClusterServer {
     this.#options.onReady(readyLine);
   }
 
-  #hasContact(hasContact: boolean): void {
+  #onContactChange(hasContact: boolean): void {
     this.#isCutOff = !hasContact;
     this.#ports.letWait(hasContact);
     // Break the streams from other nodes, or closing listeners would wait for their unreachable
@@ -344,7 +346,7 @@ export class ClusterServer {
     this.#options.parts.log.warn({}, hasContact ? "Node is no longer cut off" : lost);
   }
 
-  #hasRole(role: Role): void {
+  #onRoleChange(role: Role): void {
     const {
       config,
       parts: { clock, log },

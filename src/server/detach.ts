@@ -11,14 +11,14 @@ import { listNonMetaShards } from "../engine/layout/directories.ts";
 import { withStoppedShards } from "../sharding/offline/stopped-shards.ts";
 import { RealDisk } from "../ports/real-disk.ts";
 import { RealRandom } from "../ports/real-random.ts";
-import { clusterPlace } from "./cluster-place.ts";
+import { clusterJoinOptions } from "./cluster-place.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import type { ServerParts } from "./server.ts";
 
 type Parts = Pick<ServerParts, "clock" | "log">;
 
 /** Converts a cluster node's data directory so that it can be opened standalone. */
-export async function detach(config: ServerConfig, parts: Parts): Promise<void> {
+export async function detachFromCluster(config: ServerConfig, parts: Parts): Promise<void> {
   const { connect, ...options } = optionsOf(config, parts);
   const { dataDir } = config;
   if ((await listNonMetaShards(options.disk, dataDir)).length > 0) {
@@ -30,7 +30,7 @@ export async function detach(config: ServerConfig, parts: Parts): Promise<void> 
 /**
  * Brings a stopped node's shards to the same point in time. Rejects if NATS is unreachable or slow.
  */
-export async function alignAtStop(config: ServerConfig, parts: Parts): Promise<void> {
+export async function alignShardsAtShutdown(config: ServerConfig, parts: Parts): Promise<void> {
   const { connect, ...options } = optionsOf(config, parts);
   await withStoppedShards(config.dataDir, options, async (shards) => {
     // A shard that still has a local log was stopped before it had joined the cluster.
@@ -52,7 +52,7 @@ function optionsOf(config: ServerConfig, { clock, log }: Parts) {
     connect:
       cluster &&
       ((shard: number) => {
-        return connectNode({ ...clusterPlace(config, cluster, shard), isReader: true });
+        return connectNode({ ...clusterJoinOptions(config, cluster, shard), isReader: true });
       }),
     info: (message: string) => log.info({}, message),
     warn,

@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { EventEmitter } from "node:events";
 import { test } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
-import { firstSignal } from "./first-signal.ts";
+import { waitForShutdownSignal } from "./first-signal.ts";
 
-test("firstSignal() ignores an immediate duplicate, and exits on any other signal", async () => {
+test("waitForShutdownSignal() ignores an immediate duplicate, and exits on any other signal", async () => {
   const exits: number[] = [];
   const program = Object.assign(new EventEmitter(), { exit: (code: number) => exits.push(code) });
   const clock = new SimulatedClock();
-  const first = firstSignal(["SIGTERM", "SIGINT"], program, clock);
+  const first = waitForShutdownSignal(["SIGTERM", "SIGINT"], program, clock);
   program.emit("SIGINT");
   assert.equal(await first, "SIGINT");
   await clock.advance(999);

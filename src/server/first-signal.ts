@@ -4,30 +4,31 @@ import type { Clock } from "../ports/clock.ts";
 
 /** The exit status that a shell reports for a process killed by each signal. */
 const exitCodes = { SIGTERM: 143, SIGINT: 130, SIGHUP: 129 } as const;
-export type EndSignal = keyof typeof exitCodes;
+export type ShutdownSignal = keyof typeof exitCodes;
 
 /**
  * A repeat of the same signal within this time is ignored. A terminal sends Ctrl-C to all processes
  * of a command, and npm also forwards it, so the signal can arrive twice.
  */
-const ECHO_MS = 1000;
+const DUPLICATE_SIGNAL_MS = 1000;
 
-export interface Signalled {
-  on(signal: EndSignal, listener: () => void): unknown;
+export interface SignalSource {
+  on(signal: ShutdownSignal, listener: () => void): unknown;
   exit(code: number): void;
 }
 
-export function firstSignal(
-  signals: readonly EndSignal[],
-  program: Signalled = process,
+export function waitForShutdownSignal(
+  signals: readonly ShutdownSignal[],
+  program: SignalSource = process,
   clock: Clock = new RealClock(),
-): Promise<EndSignal> {
+): Promise<ShutdownSignal> {
   return new Promise((resolve) => {
-    let first: { readonly signal: EndSignal; readonly at: number } | undefined;
+    let first: { readonly signal: ShutdownSignal; readonly at: number } | undefined;
     for (const signal of signals) {
       program.on(signal, () => {
         first ??= { signal, at: clock.monotonic() };
-        if (signal === first.signal && clock.monotonic() - first.at < ECHO_MS) resolve(signal);
+        if (signal === first.signal && clock.monotonic() - first.at < DUPLICATE_SIGNAL_MS)
+          resolve(signal);
         else program.exit(exitCodes[signal]);
       });
     }

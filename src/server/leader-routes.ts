@@ -13,7 +13,7 @@ import type { ConnectionEnds, LeaderRoute } from "../protocols/leader-route.ts";
 import type { RelayedConnection } from "../protocols/open-port.ts";
 import type { ListenerName } from "./config/listen-address.ts";
 
-const LOOK_MS = 50;
+const POLL_MS = 50;
 
 export interface LeaderRoutesOptions {
   readonly clock: Clock;
@@ -73,7 +73,7 @@ export class LeaderRoutes {
       const refusal = node.leader === undefined ? this.#refusal() : undefined;
       if (refusal !== undefined) throw new CronosError("UNAVAILABLE", refusal);
       // None of the client's data has been sent yet, so a retry is safe.
-      await sleep(this.#clock, LOOK_MS);
+      await sleep(this.#clock, POLL_MS);
     }
     throw new CronosError("UNAVAILABLE", "The database currently has no leader: try again");
   }
@@ -82,7 +82,7 @@ export class LeaderRoutes {
   #watch(node: OpenNode): void {
     if (this.#isWatching) return;
     this.#isWatching = true;
-    this.#clock.after(LOOK_MS, () => {
+    this.#clock.after(POLL_MS, () => {
       this.#isWatching = false;
       const { leader, streams } = node;
       streams.breakThose((stream) => stream.isOurs && stream.node !== leader);

@@ -16,7 +16,7 @@ import type { RespServerOptions } from "../protocols/resp/resp-server.ts";
 import { webSettings } from "./web-settings.ts";
 import { droppedSamplesReporter } from "./dropped-samples.ts";
 
-export const listeners: Readonly<Record<ListenerName, StartListener>> = {
+export const listenerStarters: Readonly<Record<ListenerName, StartListener>> = {
   grpc: startGrpc,
   http: startHttpOfRole,
   resp: startResp,
@@ -28,7 +28,10 @@ export const listeners: Readonly<Record<ListenerName, StartListener>> = {
 /** Statuses that are not the caller's fault. */
 const grpcFaults: ReadonlySet<string> = new Set(["INTERNAL", "DATA_LOSS", "UNKNOWN"]);
 
-export function logFaults(log: ListenContext["log"], count: (call: CallObservation) => void) {
+export function grpcCallObserver(
+  log: ListenContext["log"],
+  count: (call: CallObservation) => void,
+) {
   return (call: CallObservation): void => {
     count(call);
     if (grpcFaults.has(call.code)) log.error(call, "A call failed");
@@ -48,7 +51,7 @@ async function startGrpc(
     openPort,
     leader,
     address: formatListenAddress(address),
-    onCall: logFaults(log, (call) => metrics.grpcCall(call)),
+    onCall: grpcCallObserver(log, (call) => metrics.grpcCall(call)),
   });
   const bound = parseListenAddress(listener.address);
   return {
@@ -120,14 +123,14 @@ async function listenCommands(
   const { tls, openPort, leader, oldReads } = context;
   const { listenResp } = await import("../protocols/resp/listen.ts");
   const port = { ...address, tls, openPort, leader, oldReads };
-  return listenResp({ ...port, ...commandParts(context), ...commands });
+  return listenResp({ ...port, ...respServerOptions(context), ...commands });
 }
 
 type CommandContext = Pick<ListenContext, "engine" | "clock" | "log" | "clients"> &
   Pick<ListenContext, "config" | "configNow" | "cluster" | "routing"> &
   Partial<Pick<ListenContext, "metrics">>;
 
-export function commandParts(context: CommandContext): Omit<RespServerOptions, "table"> {
+export function respServerOptions(context: CommandContext): Omit<RespServerOptions, "table"> {
   const { engine, clock, log, config, clients, metrics, cluster, routing } = context;
   return {
     cluster,
@@ -150,7 +153,7 @@ async function loadCommands(context: ListenContext): Promise<ConnectionlessComma
     import("../protocols/resp/lone-commands.ts"),
     import("../protocols/resp/commands.ts"),
   ]);
-  return new lone.ConnectionlessCommands({ ...commandParts(context), table });
+  return new lone.ConnectionlessCommands({ ...respServerOptions(context), table });
 }
 
 async function startMongo(address: ListenAddress, context: ListenContext): Promise<Listener> {

@@ -37,7 +37,7 @@ const portNames = [
 /** The maximum number of connections per port that wait for a Server. */
 const WAITING_MAX = 10_000;
 
-interface Waiting {
+interface WaitingConnection {
   readonly needsLeader: boolean;
   take(acceptor: Acceptor): void;
   refuse(): void;
@@ -126,7 +126,7 @@ class NodePort {
   readonly #waitMs: number;
   #opened: OpenedPort | undefined;
   #serving: { readonly acceptor: Acceptor; readonly leads: boolean } | undefined;
-  readonly #waiting = new Set<Waiting>();
+  readonly #waiting = new Set<WaitingConnection>();
   readonly #sockets = new Set<ClientSocket>();
   #isClosed = false;
   #mayWait = true;
@@ -202,7 +202,7 @@ class NodePort {
     for (const socket of this.#sockets) socket.destroy();
   }
 
-  #accept(socket: ClientSocket, take: Waiting["take"]): void {
+  #accept(socket: ClientSocket, take: WaitingConnection["take"]): void {
     if (!this.#sockets.has(socket)) socket.once("close", () => this.#sockets.delete(socket));
     this.#sockets.add(socket);
     if (this.#serving !== undefined) {
@@ -221,7 +221,7 @@ class NodePort {
     });
   }
 
-  #wait(waiting: Waiting): void {
+  #wait(waiting: WaitingConnection): void {
     if (this.#isClosed || !this.#mayWait || this.#waiting.size >= WAITING_MAX) {
       waiting.refuse();
       return;

@@ -19,7 +19,7 @@ import { isLoopback } from "./config/listen-address.ts";
 import { libraryListeners, listenConfig, withOptionNames } from "./config/listen-config.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { consoleFolder } from "./console-folder.ts";
-import { listeners } from "./listeners.ts";
+import { listenerStarters } from "./listeners.ts";
 import { Server } from "./server.ts";
 import type { ServerLog, ServerParts } from "./server.ts";
 
@@ -38,7 +38,7 @@ export async function openListening(path: string, options: OpenOptions): Promise
   const parts: ServerParts = {
     clock: new RealClock(),
     log: logTo(warn),
-    listeners,
+    listeners: listenerStarters,
     consoleFolder,
     isEmbedded: true,
     openEngine: async (_config, reports) => {

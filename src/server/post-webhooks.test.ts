@@ -8,7 +8,7 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import { parseHosts } from "./config/allowed-hosts.ts";
-import { isPublic, webhookOutbound } from "./post-webhooks.ts";
+import { isPublicAddress, createWebhookSender } from "./post-webhooks.ts";
 
 /** Resolves every host name to the test's receiver. */
 const toLoopback = ((_name: string, _options: object, answer: (...all: unknown[]) => void) => {
@@ -21,7 +21,7 @@ async function setUp(t: TestContext, hosts: string, listener: RequestListener) {
   t.after(() => server.close().closeAllConnections());
   const { port } = server.address() as AddressInfo;
   const clock = new SimulatedClock(0);
-  const outbound = webhookOutbound(parseHosts(hosts) ?? [], clock, toLoopback);
+  const outbound = createWebhookSender(parseHosts(hosts) ?? [], clock, toLoopback);
   const post = (host = "127.0.0.1") => {
     const url = new URL(`http://${host}:${port}/x`);
     const { signal } = new AbortController();
@@ -33,8 +33,10 @@ async function setUp(t: TestContext, hosts: string, listener: RequestListener) {
 test("addresses of private networks are not public, however they are written", () => {
   const inside = "127.0.0.2 0.0.0.0 10.1.2.3 172.31.0.1 192.168.0.1 169.254.0.1 100.64.0.1 :: ::1";
   const wrapped = "fd00::1 fe80::1 ::ffff:10.0.0.1 ::ffff:7f00:1 64:ff9b::a00:1 2002:a00:1::";
-  assert.deepEqual(`${inside} ${wrapped}`.split(" ").filter(isPublic), []);
-  assert.ok(["172.32.0.1", "203.0.113.7", "2001:db8::1", "::ffff:203.0.113.7"].every(isPublic));
+  assert.deepEqual(`${inside} ${wrapped}`.split(" ").filter(isPublicAddress), []);
+  assert.ok(
+    ["172.32.0.1", "203.0.113.7", "2001:db8::1", "::ffff:203.0.113.7"].every(isPublicAddress),
+  );
 });
 
 test("a wildcard does not allow private addresses", async (t) => {

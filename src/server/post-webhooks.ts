@@ -14,9 +14,9 @@ import { CronosError } from "../base/errors.ts";
 import { productVersion } from "../base/product-version.ts";
 import type { WebhookSender, WebhookPost, WebhookResponse } from "../engine/webhooks/webhook.ts";
 import type { Clock } from "../ports/clock.ts";
-import { allowing } from "./config/allowed-hosts.ts";
+import { findAllowedHost } from "./config/allowed-hosts.ts";
 import type { AllowedHost } from "./config/allowed-hosts.ts";
-import { networkFault } from "./send-points.ts";
+import { describeNetworkError } from "./send-points.ts";
 
 const TEXT_BYTES_MAX = 200;
 /** The maximum response body to read. The connection of a longer response is closed. */
@@ -37,12 +37,12 @@ for (const range of (
   notPublic.addSubnet(address, Number(bits), familyOf(address));
 }
 
-export function isPublic(address: string): boolean {
+export function isPublicAddress(address: string): boolean {
   return !notPublic.check(address, familyOf(address));
 }
 
 /** Creates the HTTP client for webhooks. Tests can replace the DNS lookup with `resolve`. */
-export function webhookOutbound(
+export function createWebhookSender(
   hosts: readonly AllowedHost[],
   clock: Clock,
   resolve: typeof lookup = lookup,
@@ -53,12 +53,12 @@ export function webhookOutbound(
   };
   const named = agentsWith({});
   const guarded = agentsWith({ lookup: publicOnly(resolve) });
-  const isNamed = (url: URL): boolean => allowing(hosts, url)?.name === url.hostname;
+  const isNamed = (url: URL): boolean => findAllowedHost(hosts, url)?.name === url.hostname;
   const refusalOf = (url: URL): string | undefined => {
     const address = url.hostname.replaceAll(/[[\]]/g, "");
-    if (allowing(hosts, url) === undefined) return `${url.host} is not in --webhook-hosts`;
-    const isInside = !isNamed(url) && isIP(address) !== 0 && !isPublic(address);
-    return isInside ? insideText(url.hostname) : undefined;
+    if (findAllowedHost(hosts, url) === undefined) return `${url.host} is not in --webhook-hosts`;
+    const isInside = !isNamed(url) && isIP(address) !== 0 && !isPublicAddress(address);
+    return isInside ? privateAddressMessage(url.hostname) : undefined;
   };
   return {
     refusalOf,
@@ -68,7 +68,9 @@ export function webhookOutbound(
       const agents = isNamed(post.url) ? named : guarded;
       const agent = post.url.protocol === "https:" ? agents.https : agents.http;
       return send(post, agent, clock).catch((error: unknown) => {
-        throw new CronosError("UNAVAILABLE", `No answer: ${networkFault(error)}`, { cause: error });
+        throw new CronosError("UNAVAILABLE", `No answer: ${describeNetworkError(error)}`, {
+          cause: error,
+        });
       });
     },
   };
@@ -79,15 +81,15 @@ function publicOnly(resolve: typeof lookup): LookupFunction {
     resolve(name, { ...options, all: true }, (error, addresses) => {
       const [first] = error === null ? addresses : [];
       if (first === undefined) answer(error ?? new Error("unknown host"), "");
-      else if (!addresses.every(({ address }) => isPublic(address)))
-        answer(new Error(insideText(name)), "");
+      else if (!addresses.every(({ address }) => isPublicAddress(address)))
+        answer(new Error(privateAddressMessage(name)), "");
       else if (options.all === true) answer(null, addresses);
       else answer(null, first.address, first.family);
     });
   };
 }
 
-function insideText(host: string): string {
+function privateAddressMessage(host: string): string {
   return `${host} is no public address: --webhook-hosts must name it without a wildcard`;
 }
 
@@ -115,7 +117,7 @@ async function send(post: WebhookPost, agent: HttpAgent, clock: Clock): Promise<
     const { statusCode: status = 0, headers: responseHeaders } = response;
     return {
       status,
-      text: await beginningOf(response),
+      text: await readBodyStart(response),
       retryAfter: responseHeaders["retry-after"],
     };
   } finally {
@@ -124,7 +126,7 @@ async function send(post: WebhookPost, agent: HttpAgent, clock: Clock): Promise<
 }
 
 /** Returns the start of the response body. Read errors are ignored, as only the status matters. */
-async function beginningOf(response: IncomingMessage): Promise<string> {
+async function readBodyStart(response: IncomingMessage): Promise<string> {
   const parts: Buffer[] = [];
   let bytes = 0;
   try {

@@ -7,7 +7,7 @@ import { until } from "../../test/support/until.ts";
 import { must } from "../base/assert.ts";
 import { SimulatedClock } from "../ports/simulated-clock.ts";
 import type { Acceptor } from "../protocols/open-port.ts";
-import { ProbePort, SLOW_MS } from "./probe-port.ts";
+import { ProbePort, PROBE_RESPONDER_DELAY_MS } from "./probe-port.ts";
 
 async function setUp(phase: "starting" | "stopping") {
   const address = { host: "127.0.0.1", port: await freePort() };
@@ -28,7 +28,7 @@ async function setUp(phase: "starting" | "stopping") {
 test("ProbePort answers during a slow start, and hands its port to the listener", async (t) => {
   const { address, clock, probes, get, acceptor } = await setUp("starting");
   await assert.rejects(get("/health"));
-  await clock.advance(SLOW_MS);
+  await clock.advance(PROBE_RESPONDER_DELAY_MS);
   const port = await must(await probes.handOver())(address, acceptor);
   t.after(() => port.close());
   assert.equal(await get("/db/health/live?x"), "200 starting\n");
@@ -55,10 +55,10 @@ test("ProbePort answers during a slow stop as soon as the port is free", async (
   const { address, clock, probes, get } = await setUp("stopping");
   const listener = createServer().listen(address);
   await once(listener, "listening");
-  await clock.advance(SLOW_MS);
+  await clock.advance(PROBE_RESPONDER_DELAY_MS);
   await once(listener.close(), "close");
   await until(async () => {
-    await clock.advance(SLOW_MS);
+    await clock.advance(PROBE_RESPONDER_DELAY_MS);
     return /^503 .*stopping/.test(await get("/health/ready").catch(String));
   });
   await probes.release();

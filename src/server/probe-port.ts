@@ -2,7 +2,7 @@
  * Answers health probes on the HTTP address during a slow start or stop, when no listener does.
  * Without it, a liveness probe would kill a long recovery again and again.
  *
- *   quick ── SLOW_MS ──> slow: probe-responder.ts answers ── ready() ──> the listener serves
+ *   quick ── PROBE_RESPONDER_DELAY_MS ──> slow: probe-responder.ts answers ── ready() ──> the listener serves
  *     └── ready() ─────────────────────────────────────────────────────────┘
  *
  * A quick start answers nothing early, because scripts take any response from /health for
@@ -14,30 +14,30 @@ import { listenAddressesOf } from "../protocols/http/tls-connections.ts";
 import { openPort } from "../protocols/open-port.ts";
 import type { Acceptor, OpenedPort, OpenPort, PortAddress } from "../protocols/open-port.ts";
 import { probeResponder } from "./probe-responder.ts";
-import type { ProbeResponder, ResponderOptions } from "./probe-responder.ts";
+import type { ProbeResponder, ProbeResponderOptions } from "./probe-responder.ts";
 
-export const SLOW_MS = 1_000;
+export const PROBE_RESPONDER_DELAY_MS = 1_000;
 const WAITING_MAX = 511;
 
 export class ProbePort {
-  readonly #options: ResponderOptions;
+  readonly #options: ProbeResponderOptions;
   readonly #waiting = new Map<Socket, () => void>();
   #state: "quick" | "slow" | "ready" = "quick";
   #timer: Timer;
   /**
-   * The address to bind after SLOW_MS. Undefined if there is none or the server has claimed the
-   * port.
+   * The address to bind after PROBE_RESPONDER_DELAY_MS. Undefined if there is none or the server
+   * has claimed the port.
    */
   #address: PortAddress | undefined;
   #opened: Promise<OpenedPort | undefined> = Promise.resolve(undefined);
   #acceptor: Acceptor | undefined;
   #responder: ProbeResponder | undefined;
 
-  constructor(address: PortAddress | undefined, options: ResponderOptions) {
+  constructor(address: PortAddress | undefined, options: ProbeResponderOptions) {
     this.#options = options;
     // With port 0, no probe can know the port before the ready line is printed.
     this.#address = address?.port === 0 ? undefined : address;
-    this.#timer = options.clock.after(SLOW_MS, () => this.#becomeSlow());
+    this.#timer = options.clock.after(PROBE_RESPONDER_DELAY_MS, () => this.#becomeSlow());
   }
 
   /**
@@ -97,7 +97,7 @@ export class ProbePort {
     // Retry, because a stopping server may still hold the port. A starting server reports bind
     // errors.
     this.#opened = this.#listen(this.#address).catch(() => {
-      this.#timer = this.#options.clock.after(SLOW_MS, () => {
+      this.#timer = this.#options.clock.after(PROBE_RESPONDER_DELAY_MS, () => {
         if (this.#state === "slow") this.#becomeSlow();
       });
       return undefined;

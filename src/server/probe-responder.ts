@@ -13,7 +13,7 @@ import type { ListenerTls } from "../protocols/tls-port.ts";
 const CONNECTION_MS_MAX = 10_000;
 const CONNECTIONS_MAX = 511;
 
-export interface ResponderOptions {
+export interface ProbeResponderOptions {
   readonly phase: "starting" | "stopping";
   readonly prefix: string;
   readonly tls: ListenerTls | undefined;
@@ -26,7 +26,7 @@ export interface ProbeResponder {
   close(): void;
 }
 
-export function probeResponder(options: ResponderOptions): ProbeResponder {
+export function probeResponder(options: ProbeResponderOptions): ProbeResponder {
   const { tls, clock } = options;
   const server = createServer((request, response) => {
     const [status, body] = responseTo(request, options);
@@ -62,7 +62,7 @@ export function probeResponder(options: ResponderOptions): ProbeResponder {
 
 function responseTo(
   { url = "/" }: IncomingMessage,
-  { phase, prefix }: ResponderOptions,
+  { phase, prefix }: ProbeResponderOptions,
 ): [status: number, body: string | object] {
   const [path] = withoutPrefix(url, prefix).split("?", 1);
   const reason = `The server is ${phase}`;

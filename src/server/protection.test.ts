@@ -6,7 +6,7 @@ import { Users } from "../engine/auth/users.ts";
 import { SeededRandom } from "../ports/seeded-random.ts";
 import { readSettings } from "./config/read-settings.ts";
 import { serverConfig } from "./config/server-config.ts";
-import { protect } from "./protection.ts";
+import { applyPasswordSettings } from "./protection.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
@@ -19,7 +19,7 @@ async function setUp() {
     const users = new Users(shard, new SeededRandom(1));
     const warnings: string[] = [];
     const config = serverConfig(readSettings({ flags, environment: {} }).values);
-    await protect(users, config, (text) => void warnings.push(text));
+    await applyPasswordSettings(users, config, (text) => void warnings.push(text));
     return { users, warnings };
   };
   return { shard, start };
@@ -27,7 +27,7 @@ async function setUp() {
 
 const password = { requirepass: "pw" };
 
-test("protect() refuses to open a protected database without a password", async () => {
+test("applyPasswordSettings() refuses to open a protected database without a password", async () => {
   const byPassword = /it had a password until now/;
   const cases: readonly {
     readonly first?: Flags;
@@ -64,7 +64,7 @@ test("protect() refuses to open a protected database without a password", async 
   }
 });
 
-test("protect() opens a database that was unprotected before, and warns if it has users", async () => {
+test("applyPasswordSettings() opens a database that was unprotected before, and warns if it has users", async () => {
   const { shard, start } = await setUp();
   await start(password);
   await start({ insecure: "true" });
@@ -74,7 +74,7 @@ test("protect() opens a database that was unprotected before, and warns if it ha
   await shard.close();
 });
 
-test("protect() warns about unprotected interfaces, naming the setting", async () => {
+test("applyPasswordSettings() warns about unprotected interfaces, naming the setting", async () => {
   const cases: readonly (readonly [Flags, readonly RegExp[]])[] = [
     [{}, []],
     [{ "auth-enabled": "true" }, [/^--auth-enabled protects .* until CRONOS_REQUIREPASS/]],
@@ -89,7 +89,7 @@ test("protect() warns about unprotected interfaces, naming the setting", async (
   }
 });
 
-test("protect() warns once when no user can manage users any more", async () => {
+test("applyPasswordSettings() warns once when no user can manage users any more", async () => {
   const { shard, start } = await setUp();
   const { users, warnings } = await start();
   await users.change("ann", ["on", ">x", "+acl"], names);
@@ -103,7 +103,7 @@ test("protect() warns once when no user can manage users any more", async () => 
   await shard.close();
 });
 
-test("protect() warns when the settings override the default user's stored password", async () => {
+test("applyPasswordSettings() warns when the settings override the default user's stored password", async () => {
   const cases: readonly (readonly [string, RegExp | undefined])[] = [
     ["-flushall", undefined],
     ["resetpass >pw", undefined],
@@ -126,7 +126,7 @@ test("protect() warns when the settings override the default user's stored passw
   }
 });
 
-test("protect(): the password cannot be emptied where other machines can connect", async () => {
+test("applyPasswordSettings(): the password cannot be emptied where other machines can connect", async () => {
   const anywhere = { ...password, "http-addr": "0.0.0.0:8080" };
   const { start } = await setUp();
   const refused = (await start(anywhere)).users.setDefaultPassword("");
@@ -138,7 +138,7 @@ test("protect(): the password cannot be emptied where other machines can connect
   }
 });
 
-test("protect(): a stored password persists, unless the settings override it", async () => {
+test("applyPasswordSettings(): a stored password persists, unless the settings override it", async () => {
   const { start } = await setUp();
   await (await start(password)).users.setDefaultPassword("new");
   assert.equal(await (await start(password)).users.hasOnly("default", "pw"), true);

@@ -21,7 +21,7 @@ import type { ServerConfig } from "./config/server-config.ts";
 
 type Warn = (text: string) => void;
 
-export interface Protection {
+export interface PasswordProtection {
   /** Applies the default user's new password after a reload. */
   changePassword(password: string): void;
 }
@@ -32,11 +32,15 @@ const changeUsers = adminRequest("acl|setuser");
  * Applies the settings to the users. Throws INVALID_ARGUMENT if a protected database would become
  * open.
  */
-export async function protect(users: Users, config: ServerConfig, warn: Warn): Promise<Protection> {
+export async function applyPasswordSettings(
+  users: Users,
+  config: ServerConfig,
+  warn: Warn,
+): Promise<PasswordProtection> {
   const { respPassword, isInsecure } = config;
   if (respPassword === undefined && !isInsecure) refuseToOpen(users);
   if (!isInsecure) users.publicAddress = publicAddressOf(config);
-  await notePassword(users, config).catch((error: unknown) => {
+  await recordHadPassword(users, config).catch((error: unknown) => {
     const reason = toCronosError(error).message;
     warn(`Cannot record whether later starts require a password: ${reason}`);
   });
@@ -63,8 +67,14 @@ export async function protect(users: Users, config: ServerConfig, warn: Warn): P
   return { changePassword };
 }
 
-/** Applies the password like protect(), but on a follower, which neither writes nor warns. */
-export function protectFollower(users: Users, config: ServerConfig): Protection {
+/**
+ * Applies the password like applyPasswordSettings(), but on a follower, which neither writes nor
+ * warns.
+ */
+export function applyFollowerPasswordSettings(
+  users: Users,
+  config: ServerConfig,
+): PasswordProtection {
   const changePassword = (password: string): void =>
     users.requirePassword(toBinaryString(password));
   if (config.respPassword !== undefined) changePassword(config.respPassword);
@@ -101,7 +111,7 @@ function warnOfOpenDefault(users: Users, { requiresAuth }: ServerConfig, warn: W
 }
 
 /** Stores, for the next start, whether there was a password. */
-function notePassword(users: Users, { respPassword }: ServerConfig): Promise<void> {
+function recordHadPassword(users: Users, { respPassword }: ServerConfig): Promise<void> {
   const hadPassword = respPassword !== undefined;
   return users.update(defaultUser, (state: AccessState = unrestrictedUserState) => {
     return (state.hadPassword === true) === hadPassword ? state : { ...state, hadPassword };

@@ -15,18 +15,18 @@ import { Certificate } from "./certificate.ts";
 import type { SettingValues } from "./config/declaration.ts";
 import { listenerNames, parseListenAddress } from "./config/listen-address.ts";
 import { writeReadyFile } from "./config/ready-file.ts";
-import { afterDetach, serverConfig } from "./config/server-config.ts";
+import { settingsAfterDetach, serverConfig } from "./config/server-config.ts";
 import type { ServerConfig, TlsFiles } from "./config/server-config.ts";
 import { exitCodes, startExitCode } from "./exit-codes.ts";
-import { firstSignal } from "./first-signal.ts";
-import type { EndSignal } from "./first-signal.ts";
+import { waitForShutdownSignal } from "./first-signal.ts";
+import type { ShutdownSignal } from "./first-signal.ts";
 import { notifyReady } from "./notify-ready.ts";
 import { ProbePort } from "./probe-port.ts";
 import { RunningSettings } from "./running-settings.ts";
 import { Server } from "./server.ts";
 import type { ReadyLine, ServerParts } from "./server.ts";
-import { tellConsole, tellWarnings } from "./tell-console.ts";
-import { terminalLines } from "./terminal-log.ts";
+import { redirectConsoleToLog, redirectWarningsToLog } from "./tell-console.ts";
+import { formatLogForTerminal } from "./terminal-log.ts";
 import { startTracing } from "./tracing/start-tracing.ts";
 import { consoleAddress } from "./web-settings.ts";
 import { listNonMetaShards, isShardedNode } from "../engine/layout/directories.ts";
@@ -36,7 +36,7 @@ import { RealDisk } from "../ports/real-disk.ts";
 const stderrDescriptor = 2;
 const replicasIgnored = "--replicas has no effect without --processes: every node stores shard 0";
 
-export interface RunOptions {
+export interface RunServerOptions {
   readonly values: SettingValues;
   /** Reads the settings again, for a reload. */
   readonly read: () => SettingValues;
@@ -51,33 +51,33 @@ export interface RunOptions {
  * Runs the server until a shutdown signal, and resolves with the exit status. Errors are written to
  * stderr. Rejects with INVALID_ARGUMENT for conflicting settings.
  */
-export async function runServer(options: RunOptions): Promise<number> {
+export async function runServer(options: RunServerOptions): Promise<number> {
   const { values, read, warnings, parts } = options;
   const config = serverConfig(values);
   if (listenerNames.every((name) => config[name] === undefined)) {
     const text = "Every address is off: the server would be unreachable";
-    return tellStartError(new CronosError("INVALID_ARGUMENT", text));
+    return reportStartError(new CronosError("INVALID_ARGUMENT", text));
   }
-  const log = openLog(config.logLevel);
+  const log = createLogger(config.logLevel);
   exitOnUncaught(log);
-  tellConsole(log);
-  tellWarnings(log);
+  redirectConsoleToLog(log);
+  redirectWarningsToLog(log);
   for (const warning of warnings) log.warn(warning);
   let tls: Certificate | undefined;
   const reloadTls = (files: TlsFiles): void => tls?.reload(files);
   const settings = new RunningSettings(values, { read, reloadTls, log });
   settings.onChange(({ logLevel }) => void (log.level = logLevel));
-  let server: Running | EndSignal | undefined;
+  let server: RunningServer | ShutdownSignal | undefined;
   const signalled = endSignal(() => {
     if (typeof server === "object" && server.reload !== undefined) server.reload();
-    else reloadAtSignal(settings);
+    else reloadOnSignal(settings);
   });
   const tracing = await startTracing(config.engine.nodeId, { clock: parts.clock, log });
   const responder = { prefix: config.httpPrefix, clock: parts.clock };
   let http: string | null = null;
   const onReady = (line: ReadyLine): void => {
     http = line.http;
-    tellReady(log, values, line);
+    announceReady(log, values, line);
     options.onReady?.(line, consoleAddress(config, line.http));
   };
   try {
@@ -89,7 +89,7 @@ export async function runServer(options: RunOptions): Promise<number> {
     });
     server = await Promise.race([starting, signalled]);
   } catch (error) {
-    return tellStartError(error);
+    return reportStartError(error);
   }
   if (typeof server === "string") {
     // Exit without waiting for the start, which may take long. No client has been served yet.
@@ -109,7 +109,7 @@ export async function runServer(options: RunOptions): Promise<number> {
   return exitCodes.ok;
 }
 
-interface Running {
+interface RunningServer {
   stop(): Promise<void>;
   /**
    * Reloads the settings in the shard processes. If omitted, this process reloads its own settings.
@@ -121,11 +121,11 @@ async function start(
   values: SettingValues,
   parts: ServerParts & { readonly tls: Certificate | undefined; readonly probes: ProbePort },
   onReady: (line: ReadyLine) => void,
-): Promise<Running> {
+): Promise<RunningServer> {
   const config = serverConfig(values);
   const { cluster, isDetached, processes, dataDir } = config;
   if (isDetached) {
-    const { detach } = await import("./detach.ts");
+    const { detachFromCluster: detach } = await import("./detach.ts");
     await detach(config, parts);
   }
   const disk = new RealDisk();
@@ -134,7 +134,7 @@ async function start(
   if (isSharded || (processes !== "last" && processes !== 1)) {
     const { Supervisor } = await import("./processes/supervisor.ts");
     await parts.probes.release();
-    const own = { ...parts, values: afterDetach(values), certificate: parts.tls };
+    const own = { ...parts, values: settingsAfterDetach(values), certificate: parts.tls };
     const supervisor = new Supervisor(serverConfig(own.values), own);
     onReady(await supervisor.start());
     return supervisor;
@@ -149,7 +149,7 @@ async function start(
   return server;
 }
 
-function tellReady(log: Logger, values: SettingValues, line: ReadyLine): void {
+function announceReady(log: Logger, values: SettingValues, line: ReadyLine): void {
   const config = serverConfig(values);
   const { dataDir } = config;
   const address = consoleAddress(config, line.http);
@@ -165,21 +165,21 @@ function tellReady(log: Logger, values: SettingValues, line: ReadyLine): void {
 }
 
 /** Prints a startup error as one plain line for a person to read, and returns the exit status. */
-export function tellStartError(error: unknown): number {
+export function reportStartError(error: unknown): number {
   const { message } = toCronosError(error);
   process.stderr.write(`cronosdb: ${message.replaceAll(/\s*\n\s*/g, " ")}\n`);
   return startExitCode(error);
 }
 
-export function openLog(level: ServerConfig["logLevel"]): Logger {
+export function createLogger(level: ServerConfig["logLevel"]): Logger {
   const destination = pino.destination({ fd: stderrDescriptor, sync: true });
   // Ignore write errors, for example after the terminal has closed.
   destination.on("error", () => {});
   if (!process.stderr.isTTY) return pino({ level }, destination);
-  return pino({ level }, { write: (line) => destination.write(terminalLines(line)) });
+  return pino({ level }, { write: (line) => destination.write(formatLogForTerminal(line)) });
 }
 
-export function reloadAtSignal(settings: RunningSettings): void {
+export function reloadOnSignal(settings: RunningSettings): void {
   try {
     settings.reload();
   } catch (error) {
@@ -189,11 +189,11 @@ export function reloadAtSignal(settings: RunningSettings): void {
 }
 
 /** Resolves with the first shutdown signal. Without a terminal, SIGHUP calls `hangUp` instead. */
-function endSignal(hangUp: () => void): Promise<EndSignal> {
-  const signals: EndSignal[] = ["SIGTERM", "SIGINT"];
+function endSignal(hangUp: () => void): Promise<ShutdownSignal> {
+  const signals: ShutdownSignal[] = ["SIGTERM", "SIGINT"];
   if (process.stdout.isTTY || process.stderr.isTTY) signals.push("SIGHUP");
   else process.on("SIGHUP", hangUp);
-  return firstSignal(signals);
+  return waitForShutdownSignal(signals);
 }
 
 /** Exits through SIGHUP, because Node's normal exit aborts if it cannot reset a closed terminal. */

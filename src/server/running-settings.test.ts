@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError } from "../base/errors.ts";
-import { declaration, settingNames } from "./config/declaration.ts";
+import { settingDeclarations, settingNames } from "./config/declaration.ts";
 import { readSettings } from "./config/read-settings.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 import { settingText } from "./config/setting-text.ts";
@@ -93,7 +93,10 @@ test("the output of settingText() parses to the same value", () => {
   for (const given of [{}, flags]) {
     const { values } = readSettings({ flags: given, environment: {} });
     for (const name of settingNames) {
-      assert.deepEqual(declaration[name].check.parse(settingText(name, values)), values[name]);
+      assert.deepEqual(
+        settingDeclarations[name].check.parse(settingText(name, values)),
+        values[name],
+      );
     }
   }
 });

@@ -8,13 +8,13 @@
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { ReloadResult } from "../protocols/http/server-control.ts";
 import { checkBackupDirectory } from "./config/backup-directory.ts";
-import { declaration, settingNames } from "./config/declaration.ts";
+import { settingDeclarations, settingNames } from "./config/declaration.ts";
 import type { SettingName, SettingValues } from "./config/declaration.ts";
 import type { Setting } from "./config/setting.ts";
 import { readSettings } from "./config/read-settings.ts";
 import { serverConfig } from "./config/server-config.ts";
 import type { ServerConfig, TlsFiles } from "./config/server-config.ts";
-import { settingText, shownSetting } from "./config/setting-text.ts";
+import { settingText, redactedSettingText } from "./config/setting-text.ts";
 
 export interface RunningSettingsParts {
   /** Reads all sources again. Throws INVALID_ARGUMENT. */
@@ -53,7 +53,7 @@ export class RunningSettings {
   /** The settings that differ from their defaults, with secrets redacted. */
   get given(): Readonly<Record<string, string>> {
     const names = differing(this.#defaults, this.#values);
-    return Object.fromEntries(names.map((name) => [name, shownSetting(name, this.#values)]));
+    return Object.fromEntries(names.map((name) => [name, redactedSettingText(name, this.#values)]));
   }
 
   /**
@@ -71,10 +71,10 @@ export class RunningSettings {
   reload(): ReloadResult {
     const { log } = this.#parts;
     const before = this.#values;
-    const needRestart = this.#takeNew();
+    const needRestart = this.#applyNewValues();
     const changed = differing(before, this.#values).map((setting) => {
-      const from = shownSetting(setting, before);
-      const to = shownSetting(setting, this.#values);
+      const from = redactedSettingText(setting, before);
+      const to = redactedSettingText(setting, this.#values);
       return { setting, from, to };
     });
     // Log before notifying the listeners, which may raise the log level.
@@ -88,7 +88,7 @@ export class RunningSettings {
   }
 
   /** Reads and applies the new values. Returns the changed settings that need a restart. */
-  #takeNew(): SettingName[] {
+  #applyNewValues(): SettingName[] {
     try {
       const wanted = this.#parts.read();
       // Reject settings that would fail the next start now, while an operator is watching.
@@ -113,7 +113,7 @@ export class RunningSettings {
   }
 
   #mayChange(name: SettingName, wanted: SettingValues): boolean {
-    const { reload }: Setting = declaration[name];
+    const { reload }: Setting = settingDeclarations[name];
     if (reload !== "if on") return reload === "yes";
     return (tlsNames.includes(name) ? tlsNames : [name]).every((each) => {
       const off = this.#defaults[each];

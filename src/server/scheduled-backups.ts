@@ -45,7 +45,7 @@ export interface ScheduledBackupParts {
 }
 
 /** The statistics of automatic backups, for metrics and the server status. */
-export interface BackupCounts {
+export interface BackupStatistics {
   /** The time of the newest backup in Unix ms, or undefined if there is none. */
   readonly lastSuccess: number | undefined;
   /** The size of the last backup that this process made. */
@@ -63,7 +63,7 @@ const ID_WAIT_MS = 1000;
 export class ScheduledBackups {
   #schedule: BackupSchedule;
   readonly #parts: ScheduledBackupParts;
-  #counts: BackupCounts = { lastSuccess: undefined, lastBytes: 0, errors: 0 };
+  #counts: BackupStatistics = { lastSuccess: undefined, lastBytes: 0, errors: 0 };
   #timer: Timer | undefined;
   #running: Promise<void> | undefined;
   #isStopped = false;
@@ -73,7 +73,7 @@ export class ScheduledBackups {
     this.#parts = parts;
   }
 
-  get counts(): BackupCounts {
+  get counts(): BackupStatistics {
     return this.#counts;
   }
 
@@ -149,7 +149,7 @@ export class ScheduledBackups {
       this.#counts = { ...this.#counts, lastSuccess: time, lastBytes: bytes, failure: undefined };
       log.info({ file: `${directory}/${name}`, bytes }, "Backup made");
       const own = ownFiles(await this.#files(), id, time);
-      const isSound = await this.#isSound();
+      const isSound = await this.#verifyRows();
       if (isSound) await this.#remove(own.slice(0, -keep), "Old backup removed");
       this.#wait(time + intervalMs, () => this.#make(id));
     } catch (error) {
@@ -157,22 +157,24 @@ export class ScheduledBackups {
     }
   }
 
-  async #isSound(): Promise<boolean> {
+  async #verifyRows(): Promise<boolean> {
     try {
       return await this.#parts.readAllRows(() => !this.#isStopped);
     } catch (error) {
       if (!isCronosError(error, "CORRUPTION")) throw error;
-      this.#tell(`The newest backup has damaged rows, so older ones are kept: ${error.message}`);
+      this.#reportFailure(
+        `The newest backup has damaged rows, so older ones are kept: ${error.message}`,
+      );
       return false;
     }
   }
 
   #failed(error: unknown, again: () => Promise<void>): void {
-    this.#tell(toCronosError(error).message);
+    this.#reportFailure(toCronosError(error).message);
     this.#wait(this.#parts.clock.now() + Math.min(RETRY_MS, this.#schedule.intervalMs), again);
   }
 
-  #tell(failure: string): void {
+  #reportFailure(failure: string): void {
     this.#counts = { ...this.#counts, errors: this.#counts.errors + 1, failure };
     this.#parts.log.error({ directory: this.#schedule.directory }, `Backup failed: ${failure}`);
   }

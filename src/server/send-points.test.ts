@@ -4,7 +4,7 @@ import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:http";
 import { test } from "node:test";
-import { datagramsOf, networkFault, sendPoints } from "./send-points.ts";
+import { packDatagrams, describeNetworkError, sendPoints } from "./send-points.ts";
 
 const points = { database: "my db", policy: "autogen", lines: "m v=1 1\nm v=2 2\n" };
 
@@ -40,16 +40,16 @@ test("sendPoints reports a refused connection", async () => {
   await assert.rejects(sending, { message: "connection refused" });
 });
 
-test("networkFault() describes the cause of a network error", () => {
+test("describeNetworkError() describes the cause of a network error", () => {
   const failed = (code: string): string => {
     const cause = Object.assign(new Error(`connect ${code}`), { code });
-    return networkFault(new TypeError("fetch failed", { cause }));
+    return describeNetworkError(new TypeError("fetch failed", { cause }));
   };
   assert.equal(failed("ENOTFOUND"), "unknown host");
   assert.equal(failed("UND_ERR_CONNECT_TIMEOUT"), "timed out");
   assert.equal(failed("EOTHER"), "connect EOTHER");
-  assert.equal(networkFault(new DOMException("", "TimeoutError")), "timed out after 30 s");
-  assert.equal(networkFault(new Error("it answered 404")), "it answered 404");
+  assert.equal(describeNetworkError(new DOMException("", "TimeoutError")), "timed out after 30 s");
+  assert.equal(describeNetworkError(new Error("it answered 404")), "it answered 404");
 });
 
 test("sendPoints sends datagrams to a UDP destination", async () => {
@@ -62,8 +62,8 @@ test("sendPoints sends datagrams to a UDP destination", async () => {
   socket.close();
 });
 
-test("datagramsOf never breaks a line, however long it is", () => {
+test("packDatagrams never breaks a line, however long it is", () => {
   const long = "x".repeat(3000);
-  const lots = datagramsOf(["a", "b", long, "c"].join("\n"));
+  const lots = packDatagrams(["a", "b", long, "c"].join("\n"));
   assert.deepEqual(lots.map(String), ["a\nb\n", `${long}\n`, "c\n"]);
 });

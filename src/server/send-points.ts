@@ -17,7 +17,7 @@ export const sendPoints: SendPoints = async (destination, { database, policy, li
     if (url.protocol === "udp:") await sendDatagrams(url, lines);
     else await post(url, { database, policy }, lines);
   } catch (error) {
-    throw new Error(networkFault(error), { cause: error });
+    throw new Error(describeNetworkError(error), { cause: error });
   }
 };
 
@@ -36,12 +36,12 @@ const faults: ReadonlyMap<unknown, string> = new Map([
 /**
  * Describes a network error. It follows `cause`, because fetch() itself says only "fetch failed".
  */
-export function networkFault(error: unknown): string {
+export function describeNetworkError(error: unknown): string {
   if (!isError(error)) return String(error);
   if (error.name === "TimeoutError") return `timed out after ${HTTP_MS_MAX / 1000} s`;
   const known = faults.get(systemCode(error));
   if (known !== undefined) return known;
-  return error.cause === undefined ? error.message : networkFault(error.cause);
+  return error.cause === undefined ? error.message : describeNetworkError(error.cause);
 }
 
 async function post(
@@ -76,7 +76,7 @@ async function sendDatagrams({ hostname, port }: URL, lines: string): Promise<vo
   const host = hostname.replaceAll(/[[\]]/g, "");
   const socket = createSocket(host.includes(":") ? "udp6" : "udp4");
   try {
-    for (const datagram of datagramsOf(lines)) {
+    for (const datagram of packDatagrams(lines)) {
       await new Promise<void>((resolve, reject) => {
         socket.send(datagram, Number(port), host, (error) => (error ? reject(error) : resolve()));
       });
@@ -87,7 +87,7 @@ async function sendDatagrams({ hostname, port }: URL, lines: string): Promise<vo
 }
 
 /** Packs whole lines into datagrams of up to DATAGRAM_BYTES. */
-export function datagramsOf(lines: string): Buffer[] {
+export function packDatagrams(lines: string): Buffer[] {
   const datagrams: Buffer[] = [];
   let lot: Buffer[] = [];
   let size = 0;

@@ -6,9 +6,13 @@ import type { BackupEnd } from "../engine/backup/increment.ts";
 import { throttleChunks } from "../engine/backup/paced.ts";
 import type { OpenNode } from "../engine/open/open-node.ts";
 import { RealDisk } from "../ports/real-disk.ts";
-import { isInside } from "./config/backup-directory.ts";
+import { isInsideDirectory } from "./config/backup-directory.ts";
 import { ScheduledBackups } from "./scheduled-backups.ts";
-import type { BackupCounts, BackupSchedule, ScheduledBackupParts } from "./scheduled-backups.ts";
+import type {
+  BackupStatistics,
+  BackupSchedule,
+  ScheduledBackupParts,
+} from "./scheduled-backups.ts";
 
 type Parts = Pick<ScheduledBackupParts, "clock" | "log">;
 type Node = Promise<
@@ -37,7 +41,7 @@ export class ServerBackups {
     this.#node = node;
   }
 
-  get counts(): BackupCounts {
+  get counts(): BackupStatistics {
     return this.#scheduled?.counts ?? { lastSuccess: undefined, lastBytes: 0, errors: 0 };
   }
 
@@ -69,7 +73,7 @@ export class ServerBackups {
   follow(schedule: BackupSchedule | undefined): void {
     if (this.#isStopped || isDeepStrictEqual(schedule, this.#schedule)) return;
     this.#schedule = schedule;
-    if (schedule !== undefined && isInside(schedule.directory, this.#dataDir)) {
+    if (schedule !== undefined && isInsideDirectory(schedule.directory, this.#dataDir)) {
       const text = "backup-dir is in data-dir: the backups would be lost with the database";
       this.#parts.log.warn({ directory: schedule.directory }, text);
     }

@@ -3,14 +3,14 @@
  */
 import { open } from "../engine/open/open.ts";
 import { RealClock } from "../ports/real-clock.ts";
-import { listeners } from "./listeners.ts";
+import { listenerStarters } from "./listeners.ts";
 import { sendPoints } from "./send-points.ts";
 import type { ServerParts } from "./server.ts";
 
 export function serverParts(): Omit<ServerParts, "log"> {
   return {
     clock: new RealClock(),
-    listeners,
+    listeners: listenerStarters,
     openEngine: ({ dataDir, engine: settings }, reports) => {
       return open(dataDir, { settings, sendPoints, ...reports });
     },

@@ -8,12 +8,12 @@ import type { ServerStatus } from "../protocols/http/server-control.ts";
 import { formatListenAddress } from "./config/listen-address.ts";
 import type { ListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
-import type { BackupCounts } from "./scheduled-backups.ts";
+import type { BackupStatistics } from "./scheduled-backups.ts";
 
 export interface StatusParts extends Pick<ServerStatus, "eventLoopDelay" | "logSync" | "settings"> {
   readonly config: ServerConfig;
   readonly clock: Clock;
-  readonly backups: BackupCounts;
+  readonly backups: BackupStatistics;
   readonly damagedReads: number;
   /** The enabled listeners, keyed by name. */
   readonly listeners: ReadonlyMap<string, StatusOfListener>;

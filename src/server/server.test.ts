@@ -15,7 +15,7 @@ import { SeededRandom } from "../ports/seeded-random.ts";
 import { readSettings } from "./config/read-settings.ts";
 import { serverConfig } from "./config/server-config.ts";
 import type { ServerConfig } from "./config/server-config.ts";
-import { listeners } from "./listeners.ts";
+import { listenerStarters } from "./listeners.ts";
 import { Server } from "./server.ts";
 import type { Listener, ServerEngine, ServerParts } from "./server.ts";
 
@@ -98,7 +98,7 @@ function fixture(changes: Partial<ServerParts> = {}) {
   const parts: ServerParts = {
     clock: new RealClock(),
     log: { info: log, warn: log, error: log },
-    listeners,
+    listeners: listenerStarters,
     openEngine: async () => engine,
     ...changes,
   };
@@ -171,7 +171,7 @@ test("stop() finishes the requests in progress, then closes the engine, once", a
   const grpc = fakeListener(done, () => answered);
   const server = await Server.start(config({ "grpc-addr": ":0" }), {
     ...parts,
-    listeners: { ...listeners, grpc },
+    listeners: { ...listenerStarters, grpc },
   });
   assert.equal(server.readyLine.grpc, "127.0.0.1:7");
   const stopped = Promise.all([server.stop(), server.stop()]);

@@ -39,15 +39,15 @@ import { listenError } from "./listen-error.ts";
 import { RecentDurations } from "./metrics/recent-durations.ts";
 import { ServerMetrics } from "./metrics/server-metrics.ts";
 import type { ProbePort } from "./probe-port.ts";
-import { protect, protectFollower } from "./protection.ts";
-import type { Protection } from "./protection.ts";
+import { applyPasswordSettings, applyFollowerPasswordSettings } from "./protection.ts";
+import type { PasswordProtection } from "./protection.ts";
 import { reportRefusedLogins } from "./refused-logins.ts";
 import type { RunningSettings } from "./running-settings.ts";
 import { ServerBackups } from "./server-backups.ts";
 import { serverStatus } from "./server-status.ts";
 import type { MonitorService } from "../engine/monitor/monitors.ts";
 import type { Webhooks } from "../engine/webhooks/webhooks.ts";
-import { webhookOutbound } from "./post-webhooks.ts";
+import { createWebhookSender } from "./post-webhooks.ts";
 import type { AdminService } from "../engine/admin/admin-service.ts";
 import type { ShardControl } from "../sharding/shard-control.ts";
 import { RequestTracker } from "../protocols/http/influx/request-tracker.ts";
@@ -140,7 +140,7 @@ export interface ListenContext {
 export type StartListener = (address: ListenAddress, context: ListenContext) => Promise<Listener>;
 
 /** The destinations of the engine's metrics and log messages. */
-export interface EngineReports {
+export interface EngineReporters {
   readonly metrics: EngineMetrics;
   /** Logs warnings for the operator. */
   warn(message: string): void;
@@ -155,7 +155,7 @@ export interface ServerParts {
   readonly listeners: Readonly<Record<ListenerName, StartListener>>;
   /** The listeners' TLS settings, and the expiry of the certificate (Unix ms). */
   readonly tls?: (ListenerTls & { readonly validTo: number }) | undefined;
-  openEngine(config: ServerConfig, reports: EngineReports): Promise<ServerEngine>;
+  openEngine(config: ServerConfig, reports: EngineReporters): Promise<ServerEngine>;
   /** The directory of the built web console. If omitted, the console is not served. */
   readonly consoleFolder?: string | undefined;
   readonly leaseProgram?: string | undefined;
@@ -166,7 +166,7 @@ export interface ServerParts {
   /** Answers health probes until the server is ready. */
   readonly probes?: ProbePort | undefined;
   /** The cluster node that this Server serves until its next role change (see node-ports.ts). */
-  readonly node?: ServedNode | undefined;
+  readonly node?: ClusterNodeServices | undefined;
   /** Connects the database, as the meta shard, to the other shards before the listeners start. */
   readonly join?: ((context: ListenContext) => Promise<JoinedShards>) | undefined;
 }
@@ -191,7 +191,7 @@ export interface JoinedShards {
 }
 
 /** The ports and cluster services that a node provides to its current Server. */
-export interface ServedNode {
+export interface ClusterNodeServices {
   /** Whether the node has served in another role before, so that clients may be waiting. */
   readonly isRoleChange?: boolean;
   /** Returns the reason if this follower could not take over as the leader. */
@@ -221,7 +221,7 @@ export interface ReadyLine extends Readonly<Record<ListenerName, string | null>>
 interface OpenedParts {
   readonly engine: ServerEngine;
   readonly metrics: ServerMetrics;
-  readonly protection: Protection;
+  readonly protection: PasswordProtection;
 }
 
 export class Server {
@@ -232,7 +232,7 @@ export class Server {
   #state: "starting" | "ready" | "stopping" = "starting";
   #stopped: Promise<void> | undefined;
   readonly #backups: ServerBackups;
-  readonly #protection: Protection;
+  readonly #protection: PasswordProtection;
   readonly #delay: EventLoopDelay;
   readonly #logSyncs: RecentDurations;
   #config: ServerConfig;
@@ -263,10 +263,11 @@ export class Server {
     // A node of a cluster opens the database again for each role, and there may have been reloads.
     const config = parts.settings?.config ?? given;
     if (config !== given) engine.changeSettings(config.engine);
-    let protection: Protection;
+    let protection: PasswordProtection;
     try {
-      if (parts.node?.leader === undefined) protection = await protect(engine.users, config, warn);
-      else protection = protectFollower(engine.users, config);
+      if (parts.node?.leader === undefined)
+        protection = await applyPasswordSettings(engine.users, config, warn);
+      else protection = applyFollowerPasswordSettings(engine.users, config);
     } catch (error) {
       await engine.close();
       throw error;
@@ -283,7 +284,7 @@ export class Server {
       throw error;
     }
     for (const message of started) parts.log.info({}, message);
-    server.#beReady();
+    server.#becomeReady();
     return server;
   }
 
@@ -360,7 +361,7 @@ export class Server {
     }
   }
 
-  #beReady(): void {
+  #becomeReady(): void {
     const { settings } = this.#parts;
     this.#state = "ready";
     this.#startBackups();
@@ -387,7 +388,7 @@ export class Server {
   #startWebhooks(): void {
     const { node, clock } = this.#parts;
     if (node?.leader !== undefined) return;
-    this.#engine.webhooks?.start(webhookOutbound(this.#config.webhookHosts, clock));
+    this.#engine.webhooks?.start(createWebhookSender(this.#config.webhookHosts, clock));
   }
 
   #control(): ServerControl {

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { tellConsole } from "./tell-console.ts";
+import { redirectConsoleToLog } from "./tell-console.ts";
 
-test("tellConsole() turns each console call into one log message", () => {
+test("redirectConsoleToLog() turns each console call into one log message", () => {
   const told: string[] = [];
   const tell = (level: string) => (_details: object, text: string) => {
     told.push(`${level} ${text.split("\n")[0]}`);
   };
   const log = { info: tell("info"), warn: tell("warn"), error: tell("error") };
   const target = Object.assign({}, console);
-  tellConsole(log, target);
+  redirectConsoleToLog(log, target);
   target.error(new Error("Input/output error"));
   target.warn("%s left", 3);
   target.log("a", { b: 1 });

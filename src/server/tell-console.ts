@@ -9,7 +9,7 @@ import type { ServerLog } from "./server.ts";
 type Writer = Pick<Console, "error" | "warn" | "info" | "log" | "debug" | "trace">;
 
 /** Redirects the console to the log. Only the program that owns the process may call this, once. */
-export function tellConsole(log: ServerLog, target: Writer = console): void {
+export function redirectConsoleToLog(log: ServerLog, target: Writer = console): void {
   const through =
     (level: keyof ServerLog) =>
     (...parts: unknown[]): void => {
@@ -21,7 +21,7 @@ export function tellConsole(log: ServerLog, target: Writer = console): void {
 }
 
 /** Logs process warnings instead of letting Node print them. */
-export function tellWarnings(log: ServerLog): void {
+export function redirectWarningsToLog(log: ServerLog): void {
   process.removeAllListeners("warning");
   process.on("warning", (warning) => log.warn({ source: warning.name }, warning.message));
 }

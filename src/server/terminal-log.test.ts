@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { pino } from "pino";
-import { terminalLines } from "./terminal-log.ts";
+import { formatLogForTerminal } from "./terminal-log.ts";
 
 const head = { level: 40, time: 1767225600000, pid: 7, hostname: "h" };
 
@@ -15,17 +15,18 @@ const cases = [
 
 for (const [message, expected] of cases) {
   test(`terminalLines() shows ${JSON.stringify(message.msg)} with its time and fields`, () => {
-    assert.equal(terminalLines(`${JSON.stringify(message)}\n`), expected);
+    assert.equal(formatLogForTerminal(`${JSON.stringify(message)}\n`), expected);
   });
 }
 
 test("terminalLines() shows an error's stack trace", () => {
   const lines: string[] = [];
-  const log = pino({}, { write: (line) => void lines.push(terminalLines(line)) });
+  const log = pino({}, { write: (line) => void lines.push(formatLogForTerminal(line)) });
   log.error({ err: new Error("Broken") }, "A call failed");
   assert.match(lines.join(""), /^\S+Z {2}ERROR {2}A call failed\n {4}Error: Broken\n {8}at /);
 });
 
 test("terminalLines() leaves other lines alone", () => {
-  for (const line of ["no JSON\n", "5\n", '{"a":1}\n']) assert.equal(terminalLines(line), line);
+  for (const line of ["no JSON\n", "5\n", '{"a":1}\n'])
+    assert.equal(formatLogForTerminal(line), line);
 });

@@ -18,7 +18,7 @@ const levelNames: Readonly<Record<number, string>> = {
 };
 
 /** Converts a line of pino's JSON to readable text. Any other line is returned unchanged. */
-export function terminalLines(line: string): string {
+export function formatLogForTerminal(line: string): string {
   const message = parsed(line);
   if (message === undefined) return line;
   const { level, time, msg, err } = message;

@@ -3,7 +3,7 @@
  * names.
  */
 import type { WebSettings } from "../protocols/http/console/web-settings.ts";
-import { allowing } from "./config/allowed-hosts.ts";
+import { findAllowedHost } from "./config/allowed-hosts.ts";
 import { formatListenAddress, isLoopback, parseListenAddress } from "./config/listen-address.ts";
 import type { ServerConfig } from "./config/server-config.ts";
 
@@ -21,7 +21,7 @@ function isOwnHost(url: URL, { http, httpHosts }: ServerConfig): boolean {
   if (isLoopback(host) || host === http?.host.toLowerCase()) return true;
   // Without --http-hosts, the names of a public server are unknown, so it accepts any name.
   if (httpHosts.length === 0) return http !== undefined && !isLoopback(http.host);
-  return allowing(httpHosts, url) !== undefined;
+  return findAllowedHost(httpHosts, url) !== undefined;
 }
 
 /**

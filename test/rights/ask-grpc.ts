@@ -3,8 +3,8 @@
  */
 import { Client, Metadata, credentials, status } from "@grpc/grpc-js";
 import type { ClientReadableStream, ServiceError } from "@grpc/grpc-js";
-import { serviceOf } from "../../src/protocols/grpc/messages/proto-file.ts";
-import type { Method } from "../../src/protocols/grpc/messages/proto-file.ts";
+import { serviceByFullName } from "../../src/protocols/grpc/messages/proto-file.ts";
+import type { RpcMethod } from "../../src/protocols/grpc/messages/proto-file.ts";
 import type { Answer, Asked } from "./answer.ts";
 
 export interface GrpcRequest {
@@ -45,7 +45,7 @@ export class GrpcAsker {
     this.#client.close();
   }
 
-  #call(method: Method, message: object, sent: Metadata, isWaiting = false): Promise<Answer> {
+  #call(method: RpcMethod, message: object, sent: Metadata, isWaiting = false): Promise<Answer> {
     const { path, requestSerialize: encode, responseDeserialize: decode } = method;
     return new Promise((resolve) => {
       const answered = (error: ServiceError | null, answer?: object): void => {
@@ -60,7 +60,7 @@ export class GrpcAsker {
   }
 
   #open(
-    method: Method,
+    method: RpcMethod,
     message: object,
     { sent, isStanding }: { readonly sent: Metadata; readonly isStanding: boolean },
   ): Promise<Answer> {
@@ -96,11 +96,11 @@ export class GrpcAsker {
   }
 }
 
-function methodOf(name: string): Method {
+function methodOf(name: string): RpcMethod {
   const dot = name.lastIndexOf(".");
   const service = name.slice(0, dot);
   const fullName = service.includes(".") ? service : `cronos_db.${service}`;
-  const method = serviceOf(fullName)[name.slice(dot + 1)];
+  const method = serviceByFullName(fullName)[name.slice(dot + 1)];
   if (method === undefined) throw new Error(`No rpc ${name}`);
   return method;
 }

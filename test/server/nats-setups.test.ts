@@ -7,7 +7,7 @@ import { inspect } from "node:util";
 import { must } from "../../src/base/assert.ts";
 import type { BrokerReport } from "../../src/cluster/broker-report.ts";
 import { connectNode } from "../../src/cluster/connect-node.ts";
-import { clusterPlace } from "../../src/server/cluster-place.ts";
+import { clusterJoinOptions } from "../../src/server/cluster-place.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
 import { serverConfig } from "../../src/server/config/server-config.ts";
 import { Authority, writeFiles } from "../support/certificates.ts";
@@ -22,7 +22,7 @@ type Flags = Readonly<Record<string, string>>;
 async function store(given: Flags): Promise<BrokerReport> {
   const flags = { "node-id": "n1", "cluster-timeout": `${patient.timeoutMs}ms`, ...given };
   const config = serverConfig(readSettings({ flags, environment: {} }).values);
-  const connection = await connectNode(clusterPlace(config, must(config.cluster)));
+  const connection = await connectNode(clusterJoinOptions(config, must(config.cluster)));
   try {
     for (const stream of [connection.log, connection.leases]) {
       const next = (await stream.state()).lastSequence + 1;

@@ -1,7 +1,7 @@
 /** A client-side Exchange on top of fake gRPC calls, for which the test plays the server. */
 import { Metadata } from "@grpc/grpc-js";
 import { must } from "../../src/base/assert.ts";
-import type { Call, CallListener } from "../../src/client/enveloped-call.ts";
+import type { ChannelCall, CallListener } from "../../src/client/enveloped-call.ts";
 import { Exchange } from "../../src/client/exchange.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { encodeEnvelopes } from "../../src/protocols/grpc/envelopes/envelope.ts";
@@ -11,10 +11,10 @@ export function fakeExchange() {
   const clock = new SimulatedClock();
   /** The recorded steps of each underlying gRPC call. The first call carries the exchange. */
   const plain: { readonly steps: string[]; listener?: CallListener }[] = [];
-  const plainCall = (path: string): Call => {
+  const plainCall = (path: string): ChannelCall => {
     const seen: (typeof plain)[number] = { steps: [path] };
     plain.push(seen);
-    const call: Partial<Call> = {
+    const call: Partial<ChannelCall> = {
       start: (_metadata, listener) => void (seen.listener = listener),
       startRead: () => {},
       halfClose: () => void seen.steps.push("end"),
@@ -24,7 +24,7 @@ export function fakeExchange() {
         callback?.();
       },
     };
-    return call as Call;
+    return call as ChannelCall;
   };
   const exchange = new Exchange({ clock, plainCall, onUnsupported: () => {}, onEnded: () => {} });
   const outer = must(plain[0]?.listener);

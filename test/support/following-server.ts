@@ -11,7 +11,7 @@ import type { RelayedConnection } from "../../src/protocols/open-port.ts";
 import { openPort } from "../../src/protocols/open-port.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
 import { serverConfig } from "../../src/server/config/server-config.ts";
-import { listeners } from "../../src/server/listeners.ts";
+import { listenerStarters } from "../../src/server/listeners.ts";
 import { Server } from "../../src/server/server.ts";
 import { memoryEngine } from "./memory-engine.ts";
 import { RespConnection } from "./resp-connection.ts";
@@ -25,7 +25,7 @@ export async function followingServer(t: TestContext) {
   const config = serverConfig(readSettings({ flags, environment: {} }).values);
   const { engine: led } = await memoryEngine(clock);
   const { engine: old } = await memoryEngine(clock);
-  const parts = { clock, log: { info: log, warn: log, error: log }, listeners };
+  const parts = { clock, log: { info: log, warn: log, error: log }, listeners: listenerStarters };
   const leader = await Server.start(config, { ...parts, openEngine: async () => led });
   const passedOn = new Set<RelayedConnection>();
   /** While `breaks` is set, new connections to the leader are closed immediately. */

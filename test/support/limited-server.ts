@@ -7,7 +7,7 @@ import { RealClock } from "../../src/ports/real-clock.ts";
 import { listenerNames } from "../../src/server/config/listen-address.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
 import { serverConfig } from "../../src/server/config/server-config.ts";
-import { listeners } from "../../src/server/listeners.ts";
+import { listenerStarters } from "../../src/server/listeners.ts";
 import { Server } from "../../src/server/server.ts";
 import { limitedEngine } from "./limited-engine.ts";
 import { RespConnection } from "./resp-connection.ts";
@@ -24,7 +24,12 @@ export async function limitedServer(t: TestContext) {
   const config = serverConfig(readSettings({ flags, environment: {} }).values);
   const faults: object[] = [];
   const log = { info: () => {}, warn: () => {}, error: (fault: object) => void faults.push(fault) };
-  const parts = { clock: new RealClock(), log, listeners, openEngine: async () => engine };
+  const parts = {
+    clock: new RealClock(),
+    log,
+    listeners: listenerStarters,
+    openEngine: async () => engine,
+  };
   const server = await Server.start(config, parts);
   const ready = server.readyLine;
   const ends: (() => unknown)[] = [];

@@ -4,7 +4,7 @@ import type { Clock } from "../../src/ports/clock.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { readSettings } from "../../src/server/config/read-settings.ts";
-import { listeners } from "../../src/server/listeners.ts";
+import { listenerStarters } from "../../src/server/listeners.ts";
 import { RunningSettings } from "../../src/server/running-settings.ts";
 import { Server } from "../../src/server/server.ts";
 import { memoryEngine } from "./memory-engine.ts";
@@ -28,7 +28,7 @@ export async function wholeServer(
     clock,
     settings,
     log: { info: log, warn: log, error: log },
-    listeners,
+    listeners: listenerStarters,
     openEngine: async () => opened.engine,
   });
   const { grpc, http, resp, admin, mongo } = server.readyLine;

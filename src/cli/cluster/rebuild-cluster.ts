@@ -17,7 +17,7 @@ import { hasRecord } from "../../log/jetstream/own-history.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { sleep } from "../../ports/sleep.ts";
-import { clusterPlace } from "../../server/cluster-place.ts";
+import { clusterJoinOptions } from "../../server/cluster-place.ts";
 import type { ServerConfig } from "../../server/config/server-config.ts";
 import { repairDirectory } from "../repair-command.ts";
 
@@ -28,7 +28,10 @@ const clock = new RealClock();
 export async function rebuildCluster(config: ServerConfig, isConfirmed: boolean) {
   const { cluster, dataDir } = config;
   if (cluster === undefined) throw refused("--cluster must name the NATS servers");
-  const placeOf = (shard: number) => ({ ...clusterPlace(config, cluster, shard), isReader: true });
+  const placeOf = (shard: number) => ({
+    ...clusterJoinOptions(config, cluster, shard),
+    isReader: true,
+  });
   // Fails if the directory is in use, or has no database.
   const { lost } = await repairDirectory(dataDir, false);
   const meta = await connectNode(placeOf(0));

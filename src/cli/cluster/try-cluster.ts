@@ -14,7 +14,7 @@ import type { Readable } from "node:stream";
 import { CronosError } from "../../base/errors.ts";
 import { natsDownloadUrl, versionRisk } from "../../cluster/broker-findings.ts";
 import { currentPlatform } from "../../ports/platform.ts";
-import { firstSignal } from "../../server/first-signal.ts";
+import { waitForShutdownSignal } from "../../server/first-signal.ts";
 import { LocalBrokers, natsVersion } from "./local-brokers.ts";
 
 const names = ["n1", "n2", "n3"];
@@ -37,7 +37,7 @@ export async function tryCluster(
   ports: FirstPorts,
   flags: readonly string[],
 ): Promise<void> {
-  const signalled = firstSignal(["SIGINT", "SIGTERM", "SIGHUP"]);
+  const signalled = waitForShutdownSignal(["SIGINT", "SIGTERM", "SIGHUP"]);
   const broker = findBroker();
   const risk = versionRisk(await natsVersion(broker));
   if (risk !== undefined) print(`${risk}. This version is enough to try the cluster.`);

@@ -13,12 +13,12 @@ import type { EventDelivery } from "../../engine/events/events-api.ts";
 import type { DatabaseClock } from "../../engine/library/database-api.ts";
 import { HELD_EVENT_DUE_TIME } from "../../models/events/messages/schedule-time.ts";
 import { afterPromises } from "../../ports/machine-time.ts";
-import type { Awaitable, JobStore, Writer } from "../job-store.ts";
-import { allOf, andThen } from "../job-store.ts";
+import type { Awaitable, JobStore, JobTransaction } from "../job-store.ts";
+import { resolveAll, andThen } from "../job-store.ts";
 import { fromJson } from "../json-values.ts";
 import type { Flow } from "./flow-api.ts";
 import type { FlowHost, StepPlan } from "./flow.ts";
-import { flowOf } from "./flow.ts";
+import { createFlow } from "./flow.ts";
 import type { RunHistory } from "./run-history.ts";
 import type { RunRef, StepRecord } from "./run-record.ts";
 import { historyLimits, resumeEvent, runName } from "./run-record.ts";
@@ -31,7 +31,7 @@ import { StepRunner } from "./step-runner.ts";
 const POLL_MS_MIN = 250;
 const POLL_SHARE = 0.1;
 
-export interface ExecutionParts {
+export interface WorkflowExecutionParts {
   readonly store: JobStore;
   readonly history: RunHistory;
   readonly event: EventDelivery;
@@ -42,18 +42,18 @@ export interface ExecutionParts {
 
 export type RunOutcome = { readonly result: string | undefined } | { readonly error: unknown };
 
-interface Requested {
+interface PendingStep {
   resolve(value: unknown): void;
   reject(error: unknown): void;
 }
 
-export class Execution {
-  readonly #parts: ExecutionParts;
+export class WorkflowExecution {
+  readonly #parts: WorkflowExecutionParts;
   readonly #history: RunHistory;
   readonly #runner: StepRunner;
   readonly #names = new Set<string>();
   /** Steps whose promises have not settled, by index. */
-  readonly #requested = new Map<number, Requested>();
+  readonly #requested = new Map<number, PendingStep>();
   #outcome: RunOutcome | undefined;
   #lastSettled = 0;
   #hasChanged = false;
@@ -61,7 +61,7 @@ export class Execution {
   #isSuspended = false;
   #wake = (): void => {};
 
-  constructor(parts: ExecutionParts) {
+  constructor(parts: WorkflowExecutionParts) {
     this.#parts = parts;
     this.#history = parts.history;
     this.#runner = new StepRunner({ ...parts, now: this.#now, onChange: this.#changed });
@@ -81,7 +81,7 @@ export class Execution {
   async run(call: (flow: Flow) => Promise<string | undefined>): Promise<RunOutcome | undefined> {
     const { signal } = this.#parts.event;
     const request: FlowHost["request"] = (planOf) => this.#request(planOf);
-    call(flowOf(this.#history.run, { now: this.#now, request })).then(
+    call(createFlow(this.#history.run, { now: this.#now, request })).then(
       (result) => this.#end({ result }),
       (error: unknown) => this.#end({ error }),
     );
@@ -206,13 +206,13 @@ export class Execution {
   async #suspend(mayAdvance: boolean): Promise<boolean> {
     const { store, history, event } = this.#parts;
     const runner = this.#runner;
-    const suspend = (tx: Writer): Awaitable<boolean> => {
+    const suspend = (tx: JobTransaction): Awaitable<boolean> => {
       this.#isSuspended = !(runner.hasNews && mayAdvance);
       if (!this.#isSuspended) return false;
       const at = runner.hasNews
         ? tx.now
         : Math.min(Math.max(runner.nextAt, tx.now), HELD_EVENT_DUE_TIME);
-      const changes = allOf<unknown>([
+      const changes = resolveAll<unknown>([
         history.write(tx, { state: at > tx.now ? "waiting" : "running" }),
         tx.events.ack(event),
         tx.events.publish(resumeEvent(history.run, at), { replace: true }),

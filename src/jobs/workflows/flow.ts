@@ -11,7 +11,7 @@ import { retryPolicy } from "../../engine/operations/event-arguments.ts";
 import { ID_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
 import { RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import { workflowShape } from "../job-arguments.ts";
-import type { Validation } from "../json-values.ts";
+import type { SchemaCheck } from "../json-values.ts";
 import { toJson } from "../json-values.ts";
 import type { Flow, StepRun, WaitOptions } from "./flow-api.ts";
 import type { NewRun } from "./run-changes.ts";
@@ -34,7 +34,7 @@ export interface FlowHost {
 
 const waitOptions = fields<WaitOptions>({ timeoutMs: optional(number), name: optional(text) });
 
-export function flowOf(parent: RunRef, { now, request }: FlowHost): Flow {
+export function createFlow(parent: RunRef, { now, request }: FlowHost): Flow {
   const after = (field: string, ms: number): number => {
     checkDelay(field, ms);
     return now() + ms;
@@ -67,7 +67,7 @@ export function flowOf(parent: RunRef, { now, request }: FlowHost): Flow {
         const child = {
           workflow: workflow.name,
           id: stepKey(parent, name),
-          input: toJson(inputCheck(workflow).field, input, RESULT_BYTES_MAX) ?? "null",
+          input: toJson(workflowInputCheck(workflow).field, input, RESULT_BYTES_MAX) ?? "null",
           retentionMs: workflow.retentionMs,
           parent,
         };
@@ -77,7 +77,10 @@ export function flowOf(parent: RunRef, { now, request }: FlowHost): Flow {
   };
 }
 
-export function inputCheck({ name, schema }: Workflow<unknown, unknown>): Validation<unknown> {
+export function workflowInputCheck({
+  name,
+  schema,
+}: Workflow<unknown, unknown>): SchemaCheck<unknown> {
   return { field: `Input of workflow ${name}`, schema };
 }
 

@@ -4,14 +4,14 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { pushTo } from "../../base/maps.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
-import type { Awaitable, JobStore, Writer } from "../job-store.ts";
-import { allOf, andThen } from "../job-store.ts";
+import type { Awaitable, JobStore, JobTransaction } from "../job-store.ts";
+import { resolveAll, andThen } from "../job-store.ts";
 import {
-  endTimes,
+  runEndTimes,
   failureFields,
   historyLimits,
-  homeOf,
-  isLive,
+  workflowStorageName,
+  isRunUnfinished,
   resumeEvent,
   RETENTION_MS_DEFAULT,
   runName,
@@ -24,21 +24,21 @@ export interface NewRun extends RunRef {
   readonly parent?: RunRef;
 }
 
-export function runsIn(tx: Writer, run: Pick<RunRef, "workflow">) {
-  return tx.bucket<RunRecord>(homeOf(run));
+export function runsBucket(tx: JobTransaction, run: Pick<RunRef, "workflow">) {
+  return tx.bucket<RunRecord>(workflowStorageName(run));
 }
 
-export function newRecord(run: NewRun, now: number): Omit<RunRecord, "_id"> {
+export function newRunRecord(run: NewRun, now: number): Omit<RunRecord, "_id"> {
   const { input, retentionMs = RETENTION_MS_DEFAULT } = run;
   const history = { steps: [], signals: [], revision: 0, claims: 0 };
   return { state: "running", input, createdAt: now, retentionMs, ...history };
 }
 
 /** Starts a run. Returns false if a run with this id already exists. */
-export function startRun(tx: Writer, run: NewRun): Awaitable<boolean> {
+export function startRun(tx: JobTransaction, run: NewRun): Awaitable<boolean> {
   const { parent } = run;
-  const $setOnInsert = { ...newRecord(run, tx.now), ...(parent && { parent }) };
-  const stored = runsIn(tx, run).updateOne({ _id: run.id }, { $setOnInsert }, { upsert: true });
+  const $setOnInsert = { ...newRunRecord(run, tx.now), ...(parent && { parent }) };
+  const stored = runsBucket(tx, run).updateOne({ _id: run.id }, { $setOnInsert }, { upsert: true });
   return andThen(stored, ({ matched }) => {
     if (matched > 0) return false;
     // The document alone decides whether the run is new, so bypass the topic's deduplication.
@@ -51,10 +51,10 @@ export function startRun(tx: Writer, run: NewRun): Awaitable<boolean> {
  * Starts a child run, replacing any run with its id. A step starts its child only once, so such a
  * run must belong to an expired parent.
  */
-export async function startChild(tx: Writer, child: NewRun): Promise<void> {
+export async function startChild(tx: JobTransaction, child: NewRun): Promise<void> {
   if (await startRun(tx, child)) return;
   await cancelRun(tx, child);
-  await runsIn(tx, child).deleteOne({ _id: child.id });
+  await runsBucket(tx, child).deleteOne({ _id: child.id });
   await startRun(tx, child);
 }
 
@@ -62,8 +62,8 @@ export async function startChild(tx: Writer, child: NewRun): Promise<void> {
  * Notifies the parent and the children that the run has ended. A parent may need its child's
  * history at any time, so the child's retention period begins only when both have ended.
  */
-export function notifyRelatives(
-  tx: Writer,
+export function notifyParentAndChildren(
+  tx: JobTransaction,
   run: RunRef,
   { parent, steps }: Pick<RunRecord, "parent" | "steps">,
 ): Awaitable<unknown> {
@@ -72,29 +72,33 @@ export function notifyRelatives(
   const changes = Array.from(children, ([workflow, ids]): unknown => {
     const ended = { _id: { $in: ids }, finishedAt: { $exists: true } };
     const expiresAt = { $add: [new Date(tx.now), "$retentionMs"] };
-    return runsIn(tx, { workflow }).updateMany(ended, [{ $set: { expiresAt } }]);
+    return runsBucket(tx, { workflow }).updateMany(ended, [{ $set: { expiresAt } }]);
   });
-  if (parent === undefined) return allOf(changes);
-  const found = runsIn(tx, parent).findOne({ _id: parent.id }, { projection: { state: 1 } });
+  if (parent === undefined) return resolveAll(changes);
+  const found = runsBucket(tx, parent).findOne({ _id: parent.id }, { projection: { state: 1 } });
   const notified = andThen(found, (record): unknown => {
-    if (record === undefined || !isLive(record)) return undefined;
-    const kept = runsIn(tx, run).updateOne({ _id: run.id }, { $unset: { expiresAt: "" } });
-    return allOf([kept, wakeRun(tx, parent)]);
+    if (record === undefined || !isRunUnfinished(record)) return undefined;
+    const kept = runsBucket(tx, run).updateOne({ _id: run.id }, { $unset: { expiresAt: "" } });
+    return resolveAll([kept, wakeRun(tx, parent)]);
   });
-  return allOf([...changes, notified]);
+  return resolveAll([...changes, notified]);
 }
 
-export function signalRun(tx: Writer, run: RunRef, signal: SignalRecord): Awaitable<boolean> {
-  const runs = runsIn(tx, run);
+export function signalRun(
+  tx: JobTransaction,
+  run: RunRef,
+  signal: SignalRecord,
+): Awaitable<boolean> {
+  const runs = runsBucket(tx, run);
   return andThen(runs.findOne({ _id: run.id }), (record) => {
     if (record === undefined) throw unknownRun(run);
-    if (!isLive(record) && record.state !== "failed") return false;
+    if (!isRunUnfinished(record) && record.state !== "failed") return false;
     checkSignals(run, [...record.signals, signal]);
     const isAwaited = record.steps.some((step) => {
       return step.state === "waiting" && step.signal === signal.name;
     });
     const stored = runs.updateOne({ _id: run.id }, { $push: { signals: signal } });
-    return andThen(allOf([stored, isAwaited && wakeRun(tx, run)]), () => true);
+    return andThen(resolveAll([stored, isAwaited && wakeRun(tx, run)]), () => true);
   });
 }
 
@@ -102,28 +106,28 @@ export function signalRun(tx: Writer, run: RunRef, signal: SignalRecord): Awaita
  * Resumes a waiting run. A running run needs no wake-up, because it checks for signals and finished
  * children in the transaction that suspends it.
  */
-function wakeRun(tx: Writer, run: RunRef): Awaitable<unknown> {
+function wakeRun(tx: JobTransaction, run: RunRef): Awaitable<unknown> {
   const waiting = { _id: run.id, state: "waiting" } as const;
-  const woken = runsIn(tx, run).updateOne(waiting, { $set: { state: "running" } });
+  const woken = runsBucket(tx, run).updateOne(waiting, { $set: { state: "running" } });
   return andThen(woken, ({ matched }): unknown => {
     // The run's timer may just have fired, so do not replace an event that a worker has taken.
     return matched > 0 && tx.events.publish(resumeEvent(run), { replace: "unless-running" });
   });
 }
 
-export function cancelRun(tx: Writer, run: RunRef): Awaitable<boolean> {
-  const runs = runsIn(tx, run);
+export function cancelRun(tx: JobTransaction, run: RunRef): Awaitable<boolean> {
+  const runs = runsBucket(tx, run);
   return andThen(runs.findOne({ _id: run.id }), (record) => {
-    if (record === undefined || !isLive(record)) return false;
-    const $set = { state: "cancelled" as const, ...endTimes(record, tx.now) };
+    if (record === undefined || !isRunUnfinished(record)) return false;
+    const $set = { state: "cancelled" as const, ...runEndTimes(record, tx.now) };
     const children = record.steps.flatMap(({ state, child }) => {
       return state === "waiting" && child !== undefined ? [child] : [];
     });
-    const changes = allOf<unknown>([
+    const changes = resolveAll<unknown>([
       runs.updateOne({ _id: run.id }, { $set, $inc: { revision: 1 } }),
-      tx.events.cancel({ topic: homeOf(run), ids: [run.id] }),
+      tx.events.cancel({ topic: workflowStorageName(run), ids: [run.id] }),
       ...children.map((child) => cancelRun(tx, child)),
-      notifyRelatives(tx, run, record),
+      notifyParentAndChildren(tx, run, record),
     ]);
     return andThen(changes, () => true);
   });
@@ -131,19 +135,19 @@ export function cancelRun(tx: Writer, run: RunRef): Awaitable<boolean> {
 
 /** Retries a failed run, or resumes a run whose event an operator has cancelled or purged. */
 export async function retryRun(store: JobStore, run: RunRef): Promise<boolean> {
-  const topic = homeOf(run);
+  const topic = workflowStorageName(run);
   const { events } = store.data();
   const record = await store.data().bucket<RunRecord>(topic).findOne({ _id: run.id });
   if (record === undefined) throw unknownRun(run);
-  if (!isLive(record) && record.state !== "failed") return false;
+  if (!isRunUnfinished(record) && record.state !== "failed") return false;
   const { state = "acknowledged" } = (await events.result(topic, run.id)) ?? {};
-  if (isUnfinished(state) && isLive(record)) return false;
+  if (isUnfinished(state) && isRunUnfinished(record)) return false;
   // The redrive alone would retry the run. The transaction only makes that visible at once.
-  const redriven = await events.redriveDeadLetters({ topic, ids: [run.id] }).catch(noneIfMissing);
+  const redriven = await events.redriveDeadLetters({ topic, ids: [run.id] }).catch(zeroIfNotFound);
   const isChanged = await store.transact(async (tx) => {
     const unchanged = { _id: run.id, revision: record.revision, state: record.state };
     const update = { $set: { state: "running" }, $unset: failureFields } as const;
-    const { matched } = await runsIn(tx, run).updateOne(unchanged, update);
+    const { matched } = await runsBucket(tx, run).updateOne(unchanged, update);
     if (matched > 0 && redriven === 0) {
       await tx.events.publish(resumeEvent(run), { replace: "unless-running" });
     }
@@ -152,7 +156,7 @@ export async function retryRun(store: JobStore, run: RunRef): Promise<boolean> {
   return isChanged || redriven > 0;
 }
 
-export function noneIfMissing(error: unknown): 0 {
+export function zeroIfNotFound(error: unknown): 0 {
   if (isCronosError(error, "NOT_FOUND")) return 0;
   throw error;
 }

@@ -7,17 +7,17 @@ import { JobHandle } from "../job-handle.ts";
 import type { Abortable } from "../job-handle.ts";
 import type { JobStore } from "../job-store.ts";
 import { fromJson } from "../json-values.ts";
-import { untilAvailable } from "../until-available.ts";
+import { retryUntilAvailable } from "../until-available.ts";
 import { cancelRun } from "./run-changes.ts";
 import type { RunRecord, RunRef } from "./run-record.ts";
-import { homeOf, runName } from "./run-record.ts";
+import { workflowStorageName, runName } from "./run-record.ts";
 
 export class RunHandle<Out> extends JobHandle<Out> {
   readonly #store: JobStore;
   readonly #run: RunRef;
 
   constructor(store: JobStore, run: RunRef) {
-    super(store, homeOf(run), run.id);
+    super(store, workflowStorageName(run), run.id);
     this.#store = store;
     this.#run = run;
   }
@@ -26,13 +26,13 @@ export class RunHandle<Out> extends JobHandle<Out> {
     const name = runName(this.#run);
     const projection = { state: 1, result: 1, error: 1, stack: 1, revision: 1 } as const;
     const read = () => {
-      const runs = this.#store.data().bucket<RunRecord>(homeOf(this.#run));
+      const runs = this.#store.data().bucket<RunRecord>(workflowStorageName(this.#run));
       return runs.findOne({ _id: this.id }, { projection });
     };
     for (let previous: number | undefined; ;) {
       const ended = await this.wait(options);
       if (ended?.result !== undefined) return fromJson(ended.result) as Out;
-      const record = await untilAvailable(read, options.signal);
+      const record = await retryUntilAvailable(read, options.signal);
       if (record === undefined) {
         throw new JobError("cancelled", `${name} has expired, or was never started`);
       }

@@ -8,15 +8,15 @@
 import { must } from "../../base/assert.ts";
 import { PermanentError } from "../../base/permanent-error.ts";
 import type { AnyDocument } from "../../engine/documents/library/document-types.ts";
-import type { Awaitable, JobStore, Writer } from "../job-store.ts";
+import type { Awaitable, JobStore, JobTransaction } from "../job-store.ts";
 import { andThen } from "../job-store.ts";
 import type { RunRecord, RunRef, SignalRecord, StepRecord } from "./run-record.ts";
-import { historyLimits, homeOf, isLive, runName } from "./run-record.ts";
+import { historyLimits, workflowStorageName, isRunUnfinished, runName } from "./run-record.ts";
 
-export type StepEnd = Pick<StepRecord, "result" | "error" | "stack" | "received">;
+export type StepOutcome = Pick<StepRecord, "result" | "error" | "stack" | "received">;
 
 type Fields = Partial<RunRecord>;
-type Source = Pick<Writer, "bucket">;
+type Source = Pick<JobTransaction, "bucket">;
 
 /** Thrown when the run has been cancelled, or claimed by another worker. */
 export class RunTakenError extends Error {
@@ -30,7 +30,7 @@ export class RunHistory {
   readonly steps: StepRecord[];
   signals: readonly SignalRecord[];
   /** The outcomes of finished child runs, keyed by the index of the waiting step. */
-  readonly childEnds = new Map<number, StepEnd & { readonly at: number }>();
+  readonly childEnds = new Map<number, StepOutcome & { readonly at: number }>();
   readonly #store: JobStore;
   readonly #indexes: Map<string, number>;
   readonly #unsaved = new Set<number>();
@@ -79,7 +79,7 @@ export class RunHistory {
   /**
    * Records a step's outcome. Throws PermanentError if the result does not fit into the history.
    */
-  end(index: number, end: StepEnd, now: number): void {
+  end(index: number, end: StepOutcome, now: number): void {
     const step = { ...this.at(index) };
     // Remove the error of an earlier attempt.
     delete step.error;
@@ -106,7 +106,7 @@ export class RunHistory {
     if (this.record.retrySteps !== undefined) $set["retrySteps"] ??= [];
     const { createdAt } = this.record;
     const unchanged = { _id: this.run.id, revision: this.#revision, createdAt };
-    const runs = source.bucket<AnyDocument>(homeOf(this.run));
+    const runs = source.bucket<AnyDocument>(workflowStorageName(this.run));
     return andThen(runs.updateOne(unchanged, { $set }), ({ matched }) => {
       if (matched === 0) throw this.#taken();
     });
@@ -119,7 +119,7 @@ export class RunHistory {
 
   /** Reads new signals, and which children have ended. */
   async refresh(source: Source = this.#store.data()): Promise<void> {
-    const runs = source.bucket<RunRecord>(homeOf(this.run));
+    const runs = source.bucket<RunRecord>(workflowStorageName(this.run));
     const projection = { revision: 1, signals: 1 } as const;
     const stored = await runs.findOne({ _id: this.run.id }, { projection });
     if (stored?.revision !== this.#revision) throw this.#taken();
@@ -135,12 +135,12 @@ export class RunHistory {
 
   async #readChildren(source: Source, workflow: string, ids: Map<string, number>): Promise<void> {
     const projection = { state: 1, result: 1, error: 1, finishedAt: 1 } as const;
-    const runs = source.bucket<RunRecord>(homeOf({ workflow }));
+    const runs = source.bucket<RunRecord>(workflowStorageName({ workflow }));
     const found = await runs.find({ _id: { $in: [...ids.keys()] } }, { projection }).toArray();
     const byId = new Map(found.map((child) => [child._id, child]));
     for (const [id, index] of ids) {
       const child = byId.get(id);
-      if (child !== undefined && isLive(child)) this.childEnds.delete(index);
+      if (child !== undefined && isRunUnfinished(child)) this.childEnds.delete(index);
       else this.childEnds.set(index, { ...childEnd(child), at: child?.finishedAt ?? 0 });
     }
   }
@@ -150,7 +150,7 @@ export class RunHistory {
   }
 }
 
-function childEnd(child: RunRecord | undefined): StepEnd {
+function childEnd(child: RunRecord | undefined): StepOutcome {
   if (child === undefined) return { error: "The history of the child run has expired" };
   if (child.state !== "completed") return { error: child.error ?? "The child run was cancelled" };
   return child.result === undefined ? {} : { result: child.result };

@@ -98,7 +98,7 @@ export function checkWorkflowName(name: unknown): asserts name is string {
 }
 
 /** Returns the name that the workflow's topic and bucket share. */
-export function homeOf({ workflow }: Pick<RunRef, "workflow">): string {
+export function workflowStorageName({ workflow }: Pick<RunRef, "workflow">): string {
   return WORKFLOW_PREFIX + workflow;
 }
 
@@ -106,16 +106,21 @@ export function runName({ workflow, id }: RunRef): string {
   return `Run ${id} of workflow ${workflow}`;
 }
 
-export function isLive({ state }: Pick<RunRecord, "state">): boolean {
+export function isRunUnfinished({ state }: Pick<RunRecord, "state">): boolean {
   return state === "running" || state === "waiting";
 }
 
 export function resumeEvent(run: RunRef, at?: number): AnyEventInput {
-  const event = { topic: homeOf(run), id: run.id, payload: "null", meta: { [RESUME_TAG]: "1" } };
+  const event = {
+    topic: workflowStorageName(run),
+    id: run.id,
+    payload: "null",
+    meta: { [RESUME_TAG]: "1" },
+  };
   return at === undefined ? event : { ...event, at };
 }
 
-export function endTimes({ retentionMs }: RunRecord, now: number) {
+export function runEndTimes({ retentionMs }: RunRecord, now: number) {
   return { finishedAt: now, expiresAt: new Date(now + retentionMs) };
 }
 

@@ -11,13 +11,13 @@ import type { Retry } from "../../engine/events/results-api.ts";
 import { backoffOf } from "../../models/events/messages/retry-policy.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { JobRun } from "../job-run.ts";
-import type { JobStore, Writer } from "../job-store.ts";
+import type { JobStore, JobTransaction } from "../job-store.ts";
 import { resultToJson } from "../json-values.ts";
 import type { StepPlan } from "./flow.ts";
 import { stepKey } from "./flow.ts";
 import type { NewRun } from "./run-changes.ts";
 import { startChild } from "./run-changes.ts";
-import type { RunHistory, StepEnd } from "./run-history.ts";
+import type { RunHistory, StepOutcome } from "./run-history.ts";
 import { RunTakenError } from "./run-history.ts";
 import { errorFields, RETENTION_MS_DEFAULT } from "./run-record.ts";
 
@@ -126,10 +126,10 @@ export class StepRunner {
   }
 
   /** Returns the waits that have ended, earliest first. This order decides a Promise.race(). */
-  #endedWaits(now: number): { index: number; at: number; end: StepEnd }[] {
+  #endedWaits(now: number): { index: number; at: number; end: StepOutcome }[] {
     const { steps, signals, childEnds } = this.#history;
     const read = new Set(signals.length === 0 ? [] : steps.map(({ received }) => received));
-    const ended: { index: number; at: number; end: StepEnd }[] = [];
+    const ended: { index: number; at: number; end: StepOutcome }[] = [];
     for (const [index, { kind }] of this.#plans) {
       if (kind === "step" || kind === "transact") continue;
       const { signal, until = Number.POSITIVE_INFINITY } = this.#history.at(index);
@@ -201,7 +201,7 @@ export class StepRunner {
   async #startChildren(children: readonly [number, PlanOf<"child">][]): Promise<void> {
     const { store, history } = this.#parts;
     for (const [index] of children) history.put(index, { ...history.at(index), state: "waiting" });
-    const start = (tx: Writer, child: NewRun): Promise<void> => {
+    const start = (tx: JobTransaction, child: NewRun): Promise<void> => {
       const own = child.retentionMs ?? RETENTION_MS_DEFAULT;
       return startChild(tx, { ...child, retentionMs: Math.max(own, history.record.retentionMs) });
     };
@@ -212,7 +212,7 @@ export class StepRunner {
     history.committed();
   }
 
-  #end(index: number, endOf: () => StepEnd): void {
+  #end(index: number, endOf: () => StepOutcome): void {
     try {
       this.#history.end(index, endOf(), this.#parts.now());
       this.#plans.delete(index);
@@ -236,7 +236,7 @@ export class StepRunner {
   }
 }
 
-function resultOf(name: string, value: unknown): StepEnd {
+function resultOf(name: string, value: unknown): StepOutcome {
   const result = resultToJson(`Result of step "${name}"`, value);
   return result === undefined ? {} : { result };
 }

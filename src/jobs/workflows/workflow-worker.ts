@@ -6,15 +6,22 @@ import type { JobWorkOptions } from "../../engine/library/jobs-api.ts";
 import type { Workflow } from "../../engine/library/workflows-api.ts";
 import { fieldOf } from "../../engine/operations/operation.ts";
 import type { JobStore } from "../job-store.ts";
-import { allOf } from "../job-store.ts";
-import { parseInput, payloadText, resultToJson } from "../json-values.ts";
-import { preparedWorker } from "../prepared-worker.ts";
-import { Execution } from "./execution.ts";
-import type { ExecutionParts, RunOutcome } from "./execution.ts";
-import { inputCheck } from "./flow.ts";
-import { newRecord, noneIfMissing, notifyRelatives, retryRun } from "./run-changes.ts";
+import { resolveAll } from "../job-store.ts";
+import { parseHandlerInput, payloadText, resultToJson } from "../json-values.ts";
+import { startWorkerWithSetup } from "../prepared-worker.ts";
+import { WorkflowExecution } from "./execution.ts";
+import type { WorkflowExecutionParts, RunOutcome } from "./execution.ts";
+import { workflowInputCheck } from "./flow.ts";
+import { newRunRecord, zeroIfNotFound, notifyParentAndChildren, retryRun } from "./run-changes.ts";
 import { RunHistory } from "./run-history.ts";
-import { endTimes, errorFields, failureFields, homeOf, isLive, RESUME_TAG } from "./run-record.ts";
+import {
+  runEndTimes,
+  errorFields,
+  failureFields,
+  workflowStorageName,
+  isRunUnfinished,
+  RESUME_TAG,
+} from "./run-record.ts";
 import type { RunRecord, StepRecord } from "./run-record.ts";
 import { StepError } from "./step-error.ts";
 
@@ -33,12 +40,12 @@ export function workflowWorker(
   workflow: AnyWorkflow,
   options: JobWorkOptions,
 ): EventWorker {
-  const topic = homeOf({ workflow: workflow.name });
+  const topic = workflowStorageName({ workflow: workflow.name });
   // Start timers in the async context of work()'s caller. In the handler's context, they would let
   // a simulated clock advance while a step is running.
   const after = AsyncResource.bind((ms: number, fire: () => void) => store.clock.after(ms, fire));
   let isClosing = false;
-  return preparedWorker(store, {
+  return startWorkerWithSetup(store, {
     options: { ...options, topic, storeResults: true },
     prepare: async () => {
       const runs = store.data().bucket<RunRecord>(topic);
@@ -49,7 +56,7 @@ export function workflowWorker(
     handle: async (event) => {
       const record = await claim(store, workflow, event);
       // This is a duplicate event for a run that has already ended.
-      if (record === undefined || !isLive(record)) return record?.result;
+      if (record === undefined || !isRunUnfinished(record)) return record?.result;
       if (record.retrySteps !== undefined) await retryChildren(store, record);
       const history = new RunHistory(store, { workflow: workflow.name, id: event.id }, record);
       const parts = { store, history, event, after, isClosing: () => isClosing };
@@ -72,7 +79,7 @@ async function claim(
   if (event.meta[RESUME_TAG] === undefined) {
     const { name, retentionMs } = workflow;
     const run = { workflow: name, id, input: payloadText(event), retentionMs };
-    const $setOnInsert = newRecord(run, store.clock.now());
+    const $setOnInsert = newRunRecord(run, store.clock.now());
     await runs.updateOne({ _id: id }, { $setOnInsert }, { upsert: true });
   }
   const take = (filter: Filter<RunRecord>, more: UpdateOperators<RunRecord> = {}) => {
@@ -81,11 +88,14 @@ async function claim(
   };
   const live = await take({ _id: id, state: { $in: ["running", "waiting"] } });
   if (live !== undefined) return live;
-  const redriven = await take({ _id: id, deadLetter: placeOf(event) }, { $unset: failureFields });
+  const redriven = await take(
+    { _id: id, deadLetter: eventPosition(event) },
+    { $unset: failureFields },
+  );
   if (redriven !== undefined) return redriven;
   const record = await runs.findOne({ _id: id });
   // retry() may have revived the run between these calls.
-  return record !== undefined && isLive(record) ? claim(store, workflow, event) : record;
+  return record !== undefined && isRunUnfinished(record) ? claim(store, workflow, event) : record;
 }
 
 /**
@@ -94,33 +104,36 @@ async function claim(
  */
 async function retryChildren(store: JobStore, { steps, retrySteps }: RunRecord): Promise<void> {
   for (const { name, child } of steps) {
-    if (child && retrySteps?.includes(name)) await retryRun(store, child).catch(noneIfMissing);
+    if (child && retrySteps?.includes(name)) await retryRun(store, child).catch(zeroIfNotFound);
   }
 }
 
-async function execute(parts: ExecutionParts, workflow: AnyWorkflow) {
+async function execute(parts: WorkflowExecutionParts, workflow: AnyWorkflow) {
   const { input, claims } = parts.history.record;
   if (claims > CLAIMS_MAX) {
     const cause = "its worker crashed or could not write to the database";
     return { error: new Error(`The run was interrupted ${CLAIMS_MAX} times in a row: ${cause}`) };
   }
-  return new Execution(parts).run(async (flow) => {
-    const result = await workflow.run(flow as never, await parseInput(input, inputCheck(workflow)));
+  return new WorkflowExecution(parts).run(async (flow) => {
+    const result = await workflow.run(
+      flow as never,
+      await parseHandlerInput(input, workflowInputCheck(workflow)),
+    );
     return resultToJson(`Result of workflow ${workflow.name}`, result);
   });
 }
 
-async function finish({ store, history, event }: ExecutionParts, outcome: RunOutcome) {
+async function finish({ store, history, event }: WorkflowExecutionParts, outcome: RunOutcome) {
   const { record } = history;
   const end = endOf(outcome, history, event);
   const { result, error, stack } = end;
   await store.write((tx) => {
-    return allOf<unknown>([
-      history.write(tx, { ...end, ...endTimes(record, tx.now) }),
+    return resolveAll<unknown>([
+      history.write(tx, { ...end, ...runEndTimes(record, tx.now) }),
       end.state === "failed"
         ? tx.events.nack(event, error, { stack, final: true })
         : tx.events.ack(event, { result }),
-      notifyRelatives(tx, history.run, { ...record, steps: history.steps }),
+      notifyParentAndChildren(tx, history.run, { ...record, steps: history.steps }),
     ]);
   });
   // The event is already settled, so this error only reaches onFailure or the log.
@@ -133,7 +146,12 @@ function endOf(outcome: RunOutcome, history: RunHistory, event: EventDelivery): 
     return result === undefined ? { state: "completed" } : { state: "completed", result };
   }
   const retrySteps = stepsToRetry(history.steps, outcome.error);
-  return { state: "failed", ...errorFields(outcome.error), deadLetter: placeOf(event), retrySteps };
+  return {
+    state: "failed",
+    ...errorFields(outcome.error),
+    deadLetter: eventPosition(event),
+    retrySteps,
+  };
 }
 
 /**
@@ -152,6 +170,6 @@ function stepsToRetry(steps: readonly StepRecord[], error: unknown): string[] {
   return failed.map(({ name }) => name);
 }
 
-function placeOf({ partition, offset }: EventDelivery): string {
+function eventPosition({ partition, offset }: EventDelivery): string {
   return `${partition}:${offset}`;
 }

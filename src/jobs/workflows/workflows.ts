@@ -25,14 +25,14 @@ import type {
 import { RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import { fieldOf } from "../../engine/operations/operation.ts";
 import { workflowShape } from "../job-arguments.ts";
-import type { JobStore, Writer } from "../job-store.ts";
+import type { JobStore, JobTransaction } from "../job-store.ts";
 import { andThen } from "../job-store.ts";
 import { checkJson, fromJson, toJson } from "../json-values.ts";
-import { inputCheck } from "./flow.ts";
+import { workflowInputCheck } from "./flow.ts";
 import { cancelRun, retryRun, signalRun, startRun } from "./run-changes.ts";
 import { RunHandle } from "./run-handle.ts";
 import type { RunRecord, RunRef } from "./run-record.ts";
-import { checkWorkflowName, homeOf } from "./run-record.ts";
+import { checkWorkflowName, workflowStorageName } from "./run-record.ts";
 import { workflowWorker } from "./workflow-worker.ts";
 
 const workOptions = fields<Pick<JobWorkOptions, "concurrency" | "onFailure">>({
@@ -48,23 +48,23 @@ const runQuery = fields<WorkflowRunQuery>({
 
 /** The workflow operations that run inside a transaction. */
 export const workflowWrites = {
-  start(store: JobStore, tx: Writer, ...args: Parameters<WorkflowsScope["start"]>) {
+  start(store: JobStore, tx: JobTransaction, ...args: Parameters<WorkflowsScope["start"]>) {
     const [workflow, id, value] = args;
     checkShape(workflowShape, workflow, "workflows.start() workflow");
     const run = runRef(workflow, id);
-    const check = inputCheck(workflow);
+    const check = workflowInputCheck(workflow);
     const input = toJson(check.field, value, RESULT_BYTES_MAX) ?? "null";
     const started = andThen(checkJson(input, check, tx.isSync), () => {
       return startRun(tx, { ...run, input, retentionMs: workflow.retentionMs });
     });
     return andThen(started, (): Handle<never> => new RunHandle(store, run));
   },
-  signal(_: JobStore, tx: Writer, ...[workflow, id, name, value]: SignalArguments) {
+  signal(_: JobStore, tx: JobTransaction, ...[workflow, id, name, value]: SignalArguments) {
     checkId("Signal name", name);
     const data = toJson(`Data of signal "${name}"`, value, RESULT_BYTES_MAX) ?? "null";
     return signalRun(tx, runRef(workflow, id), { name, data, at: tx.now });
   },
-  cancel(_: JobStore, tx: Writer, ...args: Parameters<WorkflowsScope["cancel"]>) {
+  cancel(_: JobStore, tx: JobTransaction, ...args: Parameters<WorkflowsScope["cancel"]>) {
     return cancelRun(tx, runRef(...args));
   },
 };
@@ -72,7 +72,7 @@ export const workflowWrites = {
 export function workflowsApi(store: JobStore): WorkflowsApi {
   return {
     start: async (...args) => {
-      const start = (tx: Writer) => workflowWrites.start(store, tx, ...args);
+      const start = (tx: JobTransaction) => workflowWrites.start(store, tx, ...args);
       // A schema may validate asynchronously, which requires an asynchronous transaction.
       const hasSchema = fieldOf(args[0], "schema") !== undefined;
       return hasSchema ? store.transact(async (tx) => start(tx)) : store.write(start);
@@ -88,8 +88,11 @@ export function workflowsApi(store: JobStore): WorkflowsApi {
     },
     get: async (workflow, id) => {
       const run = runRef(workflow, id);
-      const record = await store.data().bucket<RunRecord>(homeOf(run)).findOne({ _id: id });
-      return record && shownRun(run.workflow, record);
+      const record = await store
+        .data()
+        .bucket<RunRecord>(workflowStorageName(run))
+        .findOne({ _id: id });
+      return record && toWorkflowRun(run.workflow, record);
     },
     list: async (workflow, query = {}) => {
       checkShape(runQuery, query, "workflows.list() query");
@@ -114,7 +117,7 @@ async function listRuns(store: JobStore, workflow: string, query: WorkflowRunQue
   const limit = pageLimit(query.limit);
   const projection = { state: 1, createdAt: 1, finishedAt: 1, error: 1 } as const;
   const filter = { _id: { $gt: after }, ...(state && { state }) };
-  const runs = store.data().bucket<RunRecord>(homeOf({ workflow }));
+  const runs = store.data().bucket<RunRecord>(workflowStorageName({ workflow }));
   const found = runs.find(filter, { projection, sort: { _id: 1 }, limit: limit + 1 });
   const items = (await found.toArray()).map((record) => summaryOf(workflow, record));
   if (items.length <= limit) return { items };
@@ -135,7 +138,7 @@ function summaryOf(workflow: string, record: SummaryFields): WorkflowRunSummary 
   };
 }
 
-function shownRun(workflow: string, record: RunRecord): WorkflowRun {
+function toWorkflowRun(workflow: string, record: RunRecord): WorkflowRun {
   const { input, result, stack, parent, signals } = record;
   const parsed = (json?: string) => (json === undefined ? {} : { result: fromJson(json) });
   const steps = record.steps.map(({ sequence: _sequence, after: _after, received, ...step }) => {

@@ -15,9 +15,9 @@ import type { ClientSocket, OpenedPort, OpenPort } from "../open-port.ts";
 import { TlsPort } from "../tls-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
 import { ForwardedCalls } from "./forward-calls.ts";
-import { refusePlain } from "./refuse-plain.ts";
+import { rejectPlaintextConnections } from "./refuse-plain.ts";
 
-export class Connections {
+export class GrpcConnections {
   /** The bound address, as "host:port". */
   readonly address: string;
   readonly #port: OpenedPort;
@@ -73,10 +73,10 @@ export interface ConnectionOptions {
 }
 
 /** Accepts connections for the server. */
-export async function takeConnections(
+export async function acceptConnections(
   server: Server,
   options: ConnectionOptions,
-): Promise<Connections> {
+): Promise<GrpcConnections> {
   const { address } = options;
   const hosts = address.startsWith(":") ? ["[::]", "0.0.0.0"] : [""];
   let failure: unknown;
@@ -92,7 +92,7 @@ export async function takeConnections(
   });
 }
 
-async function listenAt(server: Server, options: ConnectionOptions): Promise<Connections> {
+async function listenAt(server: Server, options: ConnectionOptions): Promise<GrpcConnections> {
   const { address, tls, clock } = options;
   const [, host = "", port = ""] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? [];
   const injector = server.createConnectionInjector(ServerCredentials.createInsecure());
@@ -110,7 +110,7 @@ async function listenAt(server: Server, options: ConnectionOptions): Promise<Con
     if (forwarded === undefined) serveHere(socket);
     else forwarded.take(socket);
   };
-  const plain = tls?.isOnly === true ? refusePlain() : serve;
+  const plain = tls?.isOnly === true ? rejectPlaintextConnections() : serve;
   const gate = tls && new TlsPort({ tls, clock, protocols: ["h2"], secure: serve, plain });
   const accept = (socket: Socket): void => {
     add(socket);
@@ -124,5 +124,5 @@ async function listenAt(server: Server, options: ConnectionOptions): Promise<Con
   const open = options.openPort ?? openPort;
   const opened = await open({ host, port: Number(port) }, { accept, acceptRelayed });
   const bound = address.replace(/:\d+$/, `:${opened.port}`);
-  return new Connections({ address: bound, port: opened, sockets, forwarded });
+  return new GrpcConnections({ address: bound, port: opened, sockets, forwarded });
 }

@@ -22,17 +22,17 @@ import { toCronosError } from "../../base/errors.ts";
 import type { LeaderRoute } from "../leader-route.ts";
 import type { ClientSocket } from "../open-port.ts";
 
-const answeredHere = /^\/grpc\.(?:health|reflection)\./;
+const localServicePattern = /^\/grpc\.(?:health|reflection)\./;
 const staleHeader = "cronos-stale";
 /**
  * The trailer that marks a call as not executed, so that the client can retry it (grpc-status.ts).
  */
-export const notRun: OutgoingHttpHeaders = { "cronos-not-run": "1" };
+export const notRunTrailers: OutgoingHttpHeaders = { "cronos-not-run": "1" };
 /** The attempt limit for a call whose upstream session closes before the call is sent. */
 const ATTEMPTS_MAX = 3;
 /** Bytes that a stream may send before the other end has read them. */
 const WINDOW_BYTES = 1024 * 1024;
-export const settings = { initialWindowSize: WINDOW_BYTES, maxConcurrentStreams: 100_000 };
+export const http2Settings = { initialWindowSize: WINDOW_BYTES, maxConcurrentStreams: 100_000 };
 
 export interface ForwardOptions {
   readonly leader: LeaderRoute;
@@ -42,7 +42,7 @@ export interface ForwardOptions {
 
 export class ForwardedCalls {
   readonly #options: ForwardOptions;
-  readonly #server = createServer({ settings });
+  readonly #server = createServer({ settings: http2Settings });
   readonly #sessions = new Set<ServerHttp2Session>();
 
   constructor(options: ForwardOptions) {
@@ -86,19 +86,19 @@ export class ForwardedCalls {
     upstream: Upstream,
   ): Promise<void> {
     const { leader } = this.#options;
-    const isOfNode = answeredHere.test(headers[":path"] ?? "");
+    const isOfNode = localServicePattern.test(headers[":path"] ?? "");
     if (isOfNode) leader.refresh();
     const isHere = isOfNode || (headers[staleHeader] === "true" && (await leader.showAll()));
     for (let attempt = 1; ; attempt++) {
       try {
         const session = await upstream.session(isHere);
-        const request = session.request(passedOn(headers), { endStream: false });
+        const request = session.request(forwardedHeaders(headers), { endStream: false });
         forward(stream, request);
         return;
       } catch (error) {
         // The session may have just closed. Nothing was sent, so a retry is safe.
         if (attempt < ATTEMPTS_MAX && !stream.destroyed) continue;
-        fail(stream, toCronosError(error).message, notRun);
+        fail(stream, toCronosError(error).message, notRunTrailers);
         return;
       }
     }
@@ -133,7 +133,10 @@ class Upstream {
 
   async #open(isHere: boolean): Promise<ClientHttp2Session> {
     const connection = await this.#connect(isHere);
-    const session = connect("http://cronosdb", { createConnection: () => connection, settings });
+    const session = connect("http://cronosdb", {
+      createConnection: () => connection,
+      settings: http2Settings,
+    });
     const forget = (): void => void this.#sessions.delete(isHere);
     session.on("error", forget).once("close", forget).once("goaway", forget);
     session.once("connect", () => {
@@ -143,7 +146,7 @@ class Upstream {
   }
 }
 
-function passedOn(headers: IncomingHttpHeaders): OutgoingHttpHeaders {
+function forwardedHeaders(headers: IncomingHttpHeaders): OutgoingHttpHeaders {
   const { [staleHeader]: _, ...others } = headers;
   return others;
 }
@@ -154,7 +157,8 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   const finish = (): void => {
     if (!isEnding || client.destroyed) return;
     if (trailers !== undefined) client.sendTrailers(trailers);
-    else if (upstream.destroyed) client.sendTrailers(unavailable("The leader is unavailable"));
+    else if (upstream.destroyed)
+      client.sendTrailers(unavailableTrailers("The leader is unavailable"));
   };
   upstream.on("response", (headers, flags) => {
     if (client.destroyed) return;
@@ -173,7 +177,8 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   upstream.on("error", () => {});
   upstream.once("close", () => {
     const isRefused = upstream.rstCode === constants.NGHTTP2_REFUSED_STREAM;
-    if (!client.headersSent) fail(client, "The leader is unavailable", isRefused ? notRun : {});
+    if (!client.headersSent)
+      fail(client, "The leader is unavailable", isRefused ? notRunTrailers : {});
     else if (!upstream.readableEnded) client.end();
     finish();
   });
@@ -181,7 +186,7 @@ function forward(client: ServerHttp2Stream, upstream: ClientHttp2Stream): void {
   client.pipe(upstream);
 }
 
-export function unavailable(message: string): OutgoingHttpHeaders {
+export function unavailableTrailers(message: string): OutgoingHttpHeaders {
   return {
     "grpc-status": status.UNAVAILABLE,
     "grpc-message": encodeURI(message),
@@ -192,6 +197,6 @@ export function unavailable(message: string): OutgoingHttpHeaders {
 function fail(stream: ServerHttp2Stream, message: string, more: OutgoingHttpHeaders): void {
   if (stream.destroyed || stream.headersSent) return;
   const answer = { ":status": 200, "content-type": "application/grpc" };
-  const headers = { ...answer, ...unavailable(message), ...more };
+  const headers = { ...answer, ...unavailableTrailers(message), ...more };
   stream.respond(headers, { endStream: true });
 }

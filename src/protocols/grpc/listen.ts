@@ -21,30 +21,30 @@ import { withoutUndefined } from "../../base/without-undefined.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { isTracing } from "../../ports/tracing.ts";
 import { traceCalls } from "./call-spans.ts";
-import { takeConnections } from "./connections.ts";
+import { acceptConnections } from "./connections.ts";
 import { requestBytesMax } from "./envelopes/envelope.ts";
 import { EnvelopeServer } from "./envelopes/envelope-server.ts";
 import { Clients } from "../clients.ts";
 import type { LeaderRoute, MetaRoute } from "../leader-route.ts";
 import type { ClientSocket, OpenPort } from "../open-port.ts";
 import type { ListenerTls } from "../tls-port.ts";
-import { withSizes } from "./services/call-limits.ts";
+import { withRequestSizes } from "./services/call-limits.ts";
 import { consumerGroupServiceHandlers } from "./services/consumer-group-service.ts";
 import { directCallPath } from "./messages/direct-calls.ts";
-import { refuseTooMany, withFieldLimit } from "./messages/field-limit.ts";
+import { fieldLimitInterceptor, withFieldLimit } from "./messages/field-limit.ts";
 import { eventServiceDefinition, eventServiceHandlers } from "./services/event-service.ts";
 import { dataServiceHandlers } from "./services/data-service.ts";
 import { documentHandlers } from "./services/document-handlers.ts";
 import type { GrpcEngine } from "./services/grpc-engine.ts";
-import { Health } from "./services/health.ts";
-import { LiveCalls } from "./services/live-calls.ts";
-import { openCalls } from "./services/open-call.ts";
+import { HealthService } from "./services/health.ts";
+import { LongLivedCalls } from "./services/live-calls.ts";
+import { callTrackingInterceptor } from "./services/open-call.ts";
 import type { CallObservation } from "./services/open-call.ts";
-import { inCalledNamespace } from "./services/namespace-handlers.ts";
+import { dispatchByNamespace } from "./services/namespace-handlers.ts";
 import { partitionServiceHandlers } from "./services/partition-service.ts";
 import { fullServiceName, serviceDefinition, serviceNames } from "./messages/proto-file.ts";
 import type { ServiceName } from "./messages/proto-file.ts";
-import { isRelayed, RelayedCalls } from "./relay-calls.ts";
+import { isRelayedRpc, RelayedCalls } from "./relay-calls.ts";
 import { addReflection } from "./services/reflection.ts";
 import { scheduleServiceHandlers } from "./services/schedule-service.ts";
 import { seriesHandlers } from "./services/series-handlers.ts";
@@ -109,18 +109,18 @@ export async function listenGrpc(options: GrpcListenOptions): Promise<GrpcListen
   setLogVerbosity(logVerbosity.NONE);
   const { everyMs, timeoutMs } = options.keepalive ?? keepaliveDefault;
   const keepalive = { "grpc.keepalive_time_ms": everyMs, "grpc.keepalive_timeout_ms": timeoutMs };
-  const live = new LiveCalls();
+  const live = new LongLivedCalls();
   const settings = { ...serverOptions, ...keepalive, interceptors: interceptors(options) };
   const server = new EnvelopeServer(settings, live, engine.shards?.locator?.token);
   const relayed = options.front && new RelayedCalls(options.front, live);
   addServices(server, engine, { live, relayed });
   const services = serviceNames.map(fullServiceName);
   // "" stands for the whole server.
-  const health = new Health(["", ...services]);
+  const health = new HealthService(["", ...services]);
   health.addTo(server);
   addReflection(server, [...services, "grpc.health.v1.Health"]);
   const onConnection = (socket: ClientSocket): void => relayed?.connected(socket);
-  const connections = await takeConnections(server, { ...options, onConnection });
+  const connections = await acceptConnections(server, { ...options, onConnection });
   let drained: Promise<void> | undefined;
   const drain = (): Promise<void> => {
     drained ??= new Promise((resolve) => {
@@ -154,28 +154,28 @@ function interceptors(options: GrpcListenOptions): ServerInterceptor[] {
   const { clock, engine, clients, onCall, front } = options;
   const { users, limits } = engine;
   const all = clients ?? new Clients(clock, users);
-  const open = openCalls({ clock, users, limits, onCall, clients: all });
-  const own = [...(isTracing() ? [traceCalls] : []), refuseTooMany, open];
+  const open = callTrackingInterceptor({ clock, users, limits, onCall, clients: all });
+  const own = [...(isTracing() ? [traceCalls] : []), fieldLimitInterceptor, open];
   if (front === undefined) return own;
   return own.map((each): ServerInterceptor => (method, call) => {
-    return isRelayed(method.path) ? new ServerInterceptingCall(call) : each(method, call);
+    return isRelayedRpc(method.path) ? new ServerInterceptingCall(call) : each(method, call);
   });
 }
 
 function addServices(
   server: Server,
   engine: GrpcEngine,
-  { live, relayed }: { readonly live: LiveCalls; readonly relayed: RelayedCalls | undefined },
+  { live, relayed }: { readonly live: LongLivedCalls; readonly relayed: RelayedCalls | undefined },
 ): void {
   const serve = (all: ServiceDefinition, handlers: UntypedServiceImplementation): void => {
     const own = relayed?.addTo(server, all) ?? all;
     if (Object.keys(own).length === 0) return;
-    server.addService(withFieldLimit(withSizes(own, engine.limits)), handlers);
+    server.addService(withFieldLimit(withRequestSizes(own, engine.limits)), handlers);
   };
-  const add = (name: ServiceName, make: Parameters<typeof inCalledNamespace>[1]): void => {
+  const add = (name: ServiceName, make: Parameters<typeof dispatchByNamespace>[1]): void => {
     const isEvents = name === "EventService";
     const definition = isEvents ? eventServiceDefinition() : serviceDefinition(name);
-    serve(definition, inCalledNamespace(engine, make));
+    serve(definition, dispatchByNamespace(engine, make));
   };
   add("EventService", (each) => eventServiceHandlers(each, live));
   add("ConsumerGroupService", ({ events }) => consumerGroupServiceHandlers(events));

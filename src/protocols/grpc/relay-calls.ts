@@ -11,16 +11,18 @@ import type { Server, ServerDuplexStream, ServiceDefinition } from "@grpc/grpc-j
 import { toCronosError } from "../../base/errors.ts";
 import type { MetaRoute } from "../leader-route.ts";
 import type { ClientSocket } from "../open-port.ts";
-import { notRun, settings, unavailable } from "./forward-calls.ts";
+import { notRunTrailers, http2Settings, unavailableTrailers } from "./forward-calls.ts";
 import { directCallPath } from "./messages/direct-calls.ts";
 import { failCall } from "./services/live-calls.ts";
-import type { LiveCalls } from "./services/live-calls.ts";
+import type { LongLivedCalls } from "./services/live-calls.ts";
 
-const answeredHere = /^\/grpc\.|\.EventService\/(?:Publish(?:Batch|Each|Stream)?|Subscribe|Ack)$/;
+const localRpcPattern =
+  /^\/grpc\.|\.EventService\/(?:Publish(?:Batch|Each|Stream)?|Subscribe|Ack)$/;
 /** The size of a gRPC message header: a compression flag and a 4-byte length. */
 const HEADER_BYTES = 5;
 /** Matches hop-by-hop headers, which are not relayed. */
-const ofProtocol = /^(?::|content-type$|date$|te$|grpc-(?:status|message|timeout|.*encoding)$)/;
+const hopByHopHeaders =
+  /^(?::|content-type$|date$|te$|grpc-(?:status|message|timeout|.*encoding)$)/;
 
 type Call = ServerDuplexStream<Buffer, Buffer>;
 
@@ -29,17 +31,17 @@ interface Peer {
   session?: Promise<ClientHttp2Session> | undefined;
 }
 
-export function isRelayed(path: string): boolean {
-  return path !== directCallPath && !answeredHere.test(path);
+export function isRelayedRpc(path: string): boolean {
+  return path !== directCallPath && !localRpcPattern.test(path);
 }
 
 export class RelayedCalls {
   readonly #route: MetaRoute;
-  readonly #live: LiveCalls;
+  readonly #live: LongLivedCalls;
   /** The client connections by peer address. Each has its own session to the meta shard. */
   readonly #peers = new Map<string, Peer>();
 
-  constructor(route: MetaRoute, live: LiveCalls) {
+  constructor(route: MetaRoute, live: LongLivedCalls) {
     this.#route = route;
     this.#live = live;
   }
@@ -60,9 +62,11 @@ export class RelayedCalls {
     const asIs = (bytes: Buffer): Buffer => bytes;
     for (const { path, responseStream } of Object.values(service)) {
       const relay = (call: Call): void => void this.#relay(call, path, responseStream);
-      if (isRelayed(path)) server.register(path, relay, asIs, asIs, "bidi");
+      if (isRelayedRpc(path)) server.register(path, relay, asIs, asIs, "bidi");
     }
-    return Object.fromEntries(Object.entries(service).filter(([, { path }]) => !isRelayed(path)));
+    return Object.fromEntries(
+      Object.entries(service).filter(([, { path }]) => !isRelayedRpc(path)),
+    );
   }
 
   async #relay(call: Call, path: string, isEndless: boolean): Promise<void> {
@@ -72,18 +76,18 @@ export class RelayedCalls {
       const own = { ":method": "POST", ":path": path, "content-type": "application/grpc" };
       request = session.request({ ...call.metadata.toHttp2Headers(), ...own, te: "trailers" });
     } catch (error) {
-      return end(call, { ...unavailable(toCronosError(error).message), ...notRun });
+      return end(call, { ...unavailableTrailers(toCronosError(error).message), ...notRunTrailers });
     }
     const cancel = (): void => request.close(constants.NGHTTP2_CANCEL);
     call.once("cancelled", cancel);
-    passAnswers(request, call);
+    relayResponses(request, call);
     if (call.cancelled) return cancel();
     const stop = (details: string): void => {
       failCall(call, { code: status.UNAVAILABLE, details });
       cancel();
     };
     if (isEndless) request.once("close", this.#live.add(stop));
-    return passRequests(call, request);
+    return relayRequests(call, request);
   }
 
   #sessionOf(name: string): Promise<ClientHttp2Session> {
@@ -91,7 +95,10 @@ export class RelayedCalls {
     if (peer === undefined) throw new Error("The client has disconnected");
     const forget = (): void => void (peer.session === opening && (peer.session = undefined));
     const opening = (peer.session ??= this.#route.connect(peer.socket).then((connection) => {
-      const session = connect("http://cronosdb", { createConnection: () => connection, settings });
+      const session = connect("http://cronosdb", {
+        createConnection: () => connection,
+        settings: http2Settings,
+      });
       return session.on("error", forget).once("close", forget).once("goaway", forget);
     }));
     opening.catch(forget);
@@ -99,7 +106,7 @@ export class RelayedCalls {
   }
 }
 
-function passRequests(call: Call, request: ClientHttp2Stream): void {
+function relayRequests(call: Call, request: ClientHttp2Stream): void {
   call.on("data", (message: Buffer) => {
     const header = Buffer.alloc(HEADER_BYTES);
     header.writeUInt32BE(message.length, 1);
@@ -109,7 +116,7 @@ function passRequests(call: Call, request: ClientHttp2Stream): void {
   call.once("end", () => request.end());
 }
 
-function passAnswers(request: ClientHttp2Stream, call: Call): void {
+function relayResponses(request: ClientHttp2Stream, call: Call): void {
   let trailers: IncomingHttpHeaders | undefined;
   request.on("response", (headers) => {
     if (headers["grpc-status"] !== undefined) trailers = headers;
@@ -123,7 +130,10 @@ function passAnswers(request: ClientHttp2Stream, call: Call): void {
   call.on("drain", () => request.resume());
   const finish = (): void => {
     const isRefused = request.rstCode === constants.NGHTTP2_REFUSED_STREAM;
-    const gone = { ...unavailable("The process of shard 0 is down"), ...(isRefused && notRun) };
+    const gone = {
+      ...unavailableTrailers("The process of shard 0 is down"),
+      ...(isRefused && notRunTrailers),
+    };
     end(call, trailers ?? gone);
     // The client may still be sending.
     request.close();
@@ -141,7 +151,7 @@ function end(call: Call, trailers: Readonly<Record<string, unknown>>): void {
 }
 
 function metadataOf(headers: Readonly<Record<string, unknown>>): Metadata {
-  const own = Object.entries(headers).filter(([name]) => !ofProtocol.test(name));
+  const own = Object.entries(headers).filter(([name]) => !hopByHopHeaders.test(name));
   return Metadata.fromHttp2Headers(Object.fromEntries(own) as IncomingHttpHeaders);
 }
 

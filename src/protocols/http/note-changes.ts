@@ -7,7 +7,7 @@ import { hiddenText } from "../../engine/operations/payload-rights.ts";
 import { seriesCredentials } from "../../engine/series/access/series-credentials.ts";
 import { defaultUser } from "../../engine/auth/users.ts";
 import type { BulkTask } from "../../engine/monitor/bulk-task.ts";
-import { homeOf } from "../../jobs/workflows/run-record.ts";
+import { workflowStorageName } from "../../jobs/workflows/run-record.ts";
 import { isFromConsole } from "./console/page-site.ts";
 import type { HttpBackend, Route, RouteResult, RouteRequest } from "./route.ts";
 
@@ -53,7 +53,12 @@ function runEntry(verb: string): AuditEntryBuilder {
     if (Reflect.get(answer, verb) !== true) return false;
     const { workflow = "", id = String((body as Names)["id"]) } = params;
     const detail = verb === "signalled" ? `${id}: ${(body as Names)["name"]}` : id;
-    return { operation: `${verb} the run`, topic: homeOf({ workflow }), ids: [id], detail };
+    return {
+      operation: `${verb} the run`,
+      topic: workflowStorageName({ workflow }),
+      ids: [id],
+      detail,
+    };
   };
 }
 

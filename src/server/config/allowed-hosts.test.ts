@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seeds } from "../../../test/support/torture.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
-import { allowing, parseHosts } from "./allowed-hosts.ts";
+import { findAllowedHost, parseHosts } from "./allowed-hosts.ts";
 
 test("a host is allowed by its name, a wildcard and its port", () => {
   const cases = [
@@ -22,7 +22,7 @@ test("a host is allowed by its name, a wildcard and its port", () => {
   ] as const;
   for (const [text, url, isAllowed] of cases) {
     const hosts = parseHosts(text) ?? assert.fail(text);
-    assert.equal(allowing(hosts, new URL(url)) !== undefined, isAllowed, `${text} ${url}`);
+    assert.equal(findAllowedHost(hosts, new URL(url)) !== undefined, isAllowed, `${text} ${url}`);
   }
 });
 
@@ -37,6 +37,10 @@ test("only a literal * allows every host", () => {
     const random = new SeededRandom(seed);
     const picked = Array.from({ length: random.below(7) }, () => parts[random.below(parts.length)]);
     const hosts = parseHosts(picked.join("")) ?? [];
-    assert.equal(allowing(hosts, new URL("https://other.example")), undefined, `seed ${seed}`);
+    assert.equal(
+      findAllowedHost(hosts, new URL("https://other.example")),
+      undefined,
+      `seed ${seed}`,
+    );
   }
 });

@@ -26,7 +26,7 @@ export function formatHost({ name, port }: AllowedHost): string {
 /**
  * Returns the entry that allows the URL's host and port, preferring an exact match to a wildcard.
  */
-export function allowing(hosts: readonly AllowedHost[], url: URL): AllowedHost | undefined {
+export function findAllowedHost(hosts: readonly AllowedHost[], url: URL): AllowedHost | undefined {
   const port = Number(url.port || (url.protocol === "https:" ? 443 : 80));
   const onPort = hosts.filter((host) => (host.port ?? port) === port);
   return (

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { tmpdir } from "node:os";
 import { test } from "node:test";
-import { checkBackupDirectory, isInside } from "./backup-directory.ts";
+import { checkBackupDirectory, isInsideDirectory } from "./backup-directory.ts";
 
 test("checkBackupDirectory() accepts a creatable directory, but not a path through a file", () => {
   checkBackupDirectory(`${tmpdir()}/not/there/yet`);
@@ -10,8 +10,8 @@ test("checkBackupDirectory() accepts a creatable directory, but not a path throu
   }
 });
 
-test("isInside() compares whole names", () => {
+test("isInsideDirectory() compares whole names", () => {
   const paths = ["data", "./data/", "data/b", "data-b", "data/../b"];
-  const inside = paths.filter((path) => isInside(path, "data"));
+  const inside = paths.filter((path) => isInsideDirectory(path, "data"));
   assert.deepEqual(inside, ["data", "./data/", "data/b"]);
 });

@@ -20,6 +20,6 @@ export function checkBackupDirectory(directory: string): void {
 }
 
 /** Returns whether `path` is `directory` itself or lies inside it. */
-export function isInside(path: string, directory: string): boolean {
+export function isInsideDirectory(path: string, directory: string): boolean {
   return join(resolve(path), sep).startsWith(join(resolve(directory), sep));
 }

@@ -9,7 +9,14 @@
 import * as z from "zod";
 import { defaultEngineSettings } from "../../engine/common/settings.ts";
 import { parseHosts } from "./allowed-hosts.ts";
-import { duration, flag, integer, oneOf, parsed, path } from "./setting-checks.ts";
+import {
+  durationCheck,
+  booleanCheck,
+  integerCheck,
+  enumCheck,
+  parserCheck,
+  pathCheck,
+} from "./setting-checks.ts";
 import { shardSettings } from "./shard-settings.ts";
 import { listenerSettings } from "./listener-settings.ts";
 import { clusterSettings } from "./cluster-settings.ts";
@@ -23,7 +30,7 @@ const name = z.string().regex(/^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$/, {
 });
 const year = 366 * 86_400_000;
 
-export const declaration = {
+export const settingDeclarations = {
   "node-id": {
     form: "name",
     default: defaultEngineSettings.nodeId,
@@ -34,7 +41,7 @@ export const declaration = {
     form: "path",
     default: "./data",
     help: "Directory of the database; created if it is missing",
-    check: path,
+    check: pathCheck,
   },
   ...listenerSettings,
   ...shardSettings,
@@ -45,14 +52,14 @@ export const declaration = {
     help:
       "Without a password, allow listening on other addresses than loopback, and opening a " +
       "database that had a password",
-    check: flag,
+    check: booleanCheck,
   },
   ...databaseSettings,
   "rates-interval": {
     form: "duration",
     default: "10s",
     help: "How often topic and group statistics are written to the database _server; 0: never",
-    check: duration(0, 3_600_000).transform((ms) => (ms === 0 ? 0 : Math.max(ms, 1000))),
+    check: durationCheck(0, 3_600_000).transform((ms) => (ms === 0 ? 0 : Math.max(ms, 1000))),
     plausibleMin: 1_000,
     reload: "yes",
   },
@@ -60,55 +67,58 @@ export const declaration = {
     form: "hosts",
     default: "off",
     help: "Hosts to which groups may post their events: a.example, *.b.example, 10.0.0.7:8080, *",
-    check: parsed(parseHosts, "hosts such as a.example or *.b.example:443, with commas, * or off"),
+    check: parserCheck(
+      parseHosts,
+      "hosts such as a.example or *.b.example:443, with commas, * or off",
+    ),
     reload: "yes",
   },
   "backup-dir": {
     form: "path",
     default: "off",
     help: "Directory for automatic backups; must not be shared with other servers",
-    check: path,
+    check: pathCheck,
     reload: "yes",
   },
   "backup-interval": {
     form: "duration",
     default: "24h",
     help: "Time from one backup in backup-dir to the next, at least 1m",
-    check: duration(60_000, year),
+    check: durationCheck(60_000, year),
     reload: "yes",
   },
   "backup-keep": {
     form: "number",
     default: "7",
     help: "Backups that are kept in backup-dir; older ones are removed after a new one is complete",
-    check: integer(1, 100_000),
+    check: integerCheck(1, 100_000),
     reload: "yes",
   },
   "ready-file": {
     form: "file",
     default: "off",
     help: "File that contains the ready line while the server runs; read by cronosdb health",
-    check: path,
+    check: pathCheck,
   },
   "log-level": {
     form: "level",
     default: "info",
     help: "Minimum severity of messages written to standard error",
-    check: oneOf(logLevels),
+    check: enumCheck(logLevels),
     reload: "yes",
   },
 } as const satisfies Record<string, Setting>;
 
-export type SettingName = keyof typeof declaration;
+export type SettingName = keyof typeof settingDeclarations;
 
 /** The parsed and validated values of all settings. */
 export type SettingValues = {
-  readonly [Name in SettingName]: z.infer<(typeof declaration)[Name]["check"]>;
+  readonly [Name in SettingName]: z.infer<(typeof settingDeclarations)[Name]["check"]>;
 };
 
-export const settingNames = Object.keys(declaration) as SettingName[];
+export const settingNames = Object.keys(settingDeclarations) as SettingName[];
 
 /** Returns a setting's environment variable: data-dir becomes CRONOS_DATA_DIR. */
-export function environmentName(setting: string): string {
+export function environmentVariableName(setting: string): string {
   return `CRONOS_${setting.toUpperCase().replaceAll("-", "_")}`;
 }

@@ -4,12 +4,12 @@ import { consoleModes } from "../../protocols/http/console/web-settings.ts";
 import { parseHosts } from "./allowed-hosts.ts";
 import { parseListenAddress } from "./listen-address.ts";
 import { parseOrigins } from "./origins.ts";
-import { parsePrefix } from "./path-prefix.ts";
-import { flag, oneOf, parsed, path } from "./setting-checks.ts";
+import { parsePathPrefix } from "./path-prefix.ts";
+import { booleanCheck, enumCheck, parserCheck, pathCheck } from "./setting-checks.ts";
 import { mongoIsolationLevels } from "../../protocols/mongo/sessions/isolation.ts";
 import type { Setting } from "./setting.ts";
 
-const address = parsed(parseListenAddress, "host:port, :port (loopback) or off");
+const address = parserCheck(parseListenAddress, "host:port, :port (loopback) or off");
 /** The default address of MongoDB's clients. */
 const mongoAddress = "127.0.0.1:27017";
 function orMongoAddress(value: unknown): unknown {
@@ -33,27 +33,33 @@ export const listenerSettings = {
     form: "origins",
     default: "off",
     help: "Origins of the web pages that may use the HTTP interface from other sites",
-    check: parsed(parseOrigins, "origins such as https://a.example, separated by commas, * or off"),
+    check: parserCheck(
+      parseOrigins,
+      "origins such as https://a.example, separated by commas, * or off",
+    ),
     reload: "yes",
   },
   "http-hosts": {
     form: "hosts",
     default: "off",
     help: "Host names besides localhost that HTTP accepts without a password: a.lan, *.b.lan",
-    check: parsed(parseHosts, "hosts such as a.lan or *.b.lan, with commas, * or off"),
+    check: parserCheck(parseHosts, "hosts such as a.lan or *.b.lan, with commas, * or off"),
     reload: "yes",
   },
   "http-prefix": {
     form: "path",
     default: "off",
     help: "Path prefix used by a reverse proxy, such as /ops/db; paths also work without it",
-    check: parsed(parsePrefix, "off, or a path such as /ops/db, not under a built-in path"),
+    check: parserCheck(
+      parsePathPrefix,
+      "off, or a path such as /ops/db, not under a built-in path",
+    ),
   },
   console: {
     form: "mode",
     default: "on",
     help: "The web console at /console/: on, read-only (its pages can change nothing) or off",
-    check: oneOf(consoleModes),
+    check: enumCheck(consoleModes),
     reload: "yes",
   },
   "resp-addr": {
@@ -66,7 +72,7 @@ export const listenerSettings = {
     form: "form",
     default: "bson",
     help: "Default format of documents in RESP replies: bson, or json with hex ids",
-    check: oneOf(["bson", "json"]),
+    check: enumCheck(["bson", "json"]),
     reload: "yes",
   },
   "mongo-addr": {
@@ -98,13 +104,13 @@ export const listenerSettings = {
     help:
       "Isolation of transactions on MongoDB's port: serializable, or snapshot, where only writes " +
       "conflict and other writers wait, as in MongoDB",
-    check: oneOf(mongoIsolationLevels),
+    check: enumCheck(mongoIsolationLevels),
   },
   "mongo-fail-points": {
     form: "",
     default: "false",
     help: "Allow configureFailPoint, for the test suites of MongoDB's drivers",
-    check: flag,
+    check: booleanCheck,
   },
   requirepass: {
     form: "password",
@@ -118,7 +124,7 @@ export const listenerSettings = {
     form: "",
     default: "false",
     help: "Require a user of CREATE USER or an API key for time series over HTTP, as in InfluxDB",
-    check: flag,
+    check: booleanCheck,
   },
   "tls-cert": {
     form: "file",
@@ -126,28 +132,28 @@ export const listenerSettings = {
     help:
       "Certificate (PEM); HTTP and gRPC then accept TLS and plain text, all others only TLS; " +
       "needs tls-key",
-    check: path,
+    check: pathCheck,
     reload: "if on",
   },
   "tls-key": {
     form: "file",
     default: "off",
     help: "Private key (PEM) that belongs to tls-cert",
-    check: path,
+    check: pathCheck,
     reload: "if on",
   },
   "tls-ca": {
     form: "file",
     default: "off",
     help: "CA certificates (PEM); clients that use TLS then need a certificate signed by one",
-    check: path,
+    check: pathCheck,
     reload: "if on",
   },
   "tls-only": {
     form: "",
     default: "false",
     help: "HTTP and gRPC also accept only TLS; needs tls-cert",
-    check: flag,
+    check: booleanCheck,
   },
   "udp-addr": {
     form: "address",
@@ -159,7 +165,7 @@ export const listenerSettings = {
     form: "name",
     default: "udp",
     help: "Database for points over UDP; they are dropped while it does not exist",
-    check: path,
+    check: pathCheck,
     reload: "yes",
   },
   "udp-precision": {

@@ -5,8 +5,8 @@ import { formatListenAddress, isLoopback } from "./listen-address.ts";
 /**
  * The listeners that accept both TLS and plaintext. Given a certificate, the rest accept only TLS.
  */
-const takeBoth = ["grpc-addr", "http-addr"] as const;
-const all = [...takeBoth, "resp-addr", "admin-addr", "mongo-addr"] as const;
+const optionalTlsListeners = ["grpc-addr", "http-addr"] as const;
+const all = [...optionalTlsListeners, "resp-addr", "admin-addr", "mongo-addr"] as const;
 
 /** Returns at most one warning, which lists all affected addresses. */
 export function plainTextWarnings(values: SettingValues): readonly string[] {
@@ -18,7 +18,7 @@ export function plainTextWarnings(values: SettingValues): readonly string[] {
   }
   if (ca === "off" || isOnly) return [];
   // Include loopback addresses, because a proxy or tunnel may expose them.
-  const addresses = addressesOf(values, takeBoth, () => true);
+  const addresses = addressesOf(values, optionalTlsListeners, () => true);
   if (addresses === "") return [];
   return [`Plain-text clients of ${addresses} bypass the --tls-ca check: add --tls-only`];
 }

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { after, test } from "node:test";
 import { defaultEngineSettings } from "../../engine/common/settings.ts";
-import { declaration, environmentName, settingNames } from "./declaration.ts";
+import { settingDeclarations, environmentVariableName, settingNames } from "./declaration.ts";
 import { readSettings } from "./read-settings.ts";
 import { serverConfig } from "./server-config.ts";
 
@@ -101,10 +101,10 @@ test("readSettings() warns about unknown CRONOS_ variables", () => {
 
 test("every default is valid, and the file accepts the same values as the flags", () => {
   for (const name of settingNames) {
-    const setting = declaration[name];
+    const setting = settingDeclarations[name];
     assert.ok(setting.check.safeParse(setting.default).success, name);
     const file = fileWith(JSON.stringify({ [name]: setting.default }));
-    const environment = { [environmentName(name)]: setting.default };
+    const environment = { [environmentVariableName(name)]: setting.default };
     assert.deepEqual(readSettings({ ...nothing, file }), readSettings({ flags: {}, environment }));
   }
 });

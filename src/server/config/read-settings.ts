@@ -13,7 +13,7 @@ import { editDistance, nearestName } from "../../base/nearest-name.ts";
 import { plainJson } from "../../base/plain-json.ts";
 import type { SettingName, SettingValues } from "./declaration.ts";
 import type { Setting } from "./setting.ts";
-import { declaration, environmentName, settingNames } from "./declaration.ts";
+import { settingDeclarations, environmentVariableName, settingNames } from "./declaration.ts";
 
 export interface SettingSources {
   /** Flags of the command line by setting name. */
@@ -23,14 +23,14 @@ export interface SettingSources {
   readonly file?: string;
 }
 
-export interface ReadSettings {
+export interface LoadedSettings {
   readonly values: SettingValues;
   /** Warnings about ignored variables and implausible values. */
   readonly warnings: readonly string[];
 }
 
 /** Returns the effective, validated settings. Throws INVALID_ARGUMENT. */
-export function readSettings(sources: SettingSources): ReadSettings {
+export function readSettings(sources: SettingSources): LoadedSettings {
   const file = fileOf(sources);
   const layers = [
     readDefaults(),
@@ -42,7 +42,7 @@ export function readSettings(sources: SettingSources): ReadSettings {
   const effective = Object.entries(Object.assign({}, ...layers) as Record<SettingName, Entry>);
   const pairs = effective.map(([name, { value }]) => [name, value]);
   const values = Object.freeze(Object.fromEntries(pairs) as SettingValues);
-  if (values.requirepass === "") rejectMissedPassword(sources.environment);
+  if (values.requirepass === "") rejectMisspeltPasswordVariable(sources.environment);
   const valueWarnings = effective.flatMap(([, { warning }]) => warning ?? []);
   return { values, warnings: [...unknownVariables(sources.environment), ...valueWarnings] };
 }
@@ -50,7 +50,7 @@ export function readSettings(sources: SettingSources): ReadSettings {
 /**
  * Reads the settings for a reload. A pipe is rejected, as it would be empty or block the server.
  */
-export function readSettingsAgain(sources: SettingSources): ReadSettings {
+export function rereadSettings(sources: SettingSources): LoadedSettings {
   const file = fileOf(sources);
   if (file !== undefined && statSync(file, { throwIfNoEntry: false })?.isFile() === false) {
     const text = `Cannot read the configuration ${file} again: it is not a regular file`;
@@ -60,7 +60,7 @@ export function readSettingsAgain(sources: SettingSources): ReadSettings {
 }
 
 function fileOf({ file, environment }: SettingSources): string | undefined {
-  return file ?? environment[environmentName("config")];
+  return file ?? environment[environmentVariableName("config")];
 }
 
 interface Entry {
@@ -71,7 +71,10 @@ interface Entry {
 type Layer = Partial<Record<SettingName, Entry>>;
 
 function readDefaults(): Layer {
-  return layer(settingNames, (name) => ({ value: declaration[name].default, place: `--${name}` }));
+  return layer(settingNames, (name) => ({
+    value: settingDeclarations[name].default,
+    place: `--${name}`,
+  }));
 }
 
 function readFlags(flags: Readonly<Record<string, unknown>>): Layer {
@@ -81,7 +84,7 @@ function readFlags(flags: Readonly<Record<string, unknown>>): Layer {
 
 function readEnvironment(environment: Readonly<Record<string, string | undefined>>): Layer {
   return layer(settingNames, (name) => {
-    const place = environmentName(name);
+    const place = environmentVariableName(name);
     return { value: environment[place], place };
   });
 }
@@ -91,10 +94,10 @@ function readEnvironment(environment: Readonly<Record<string, string | undefined
  * platforms add variables with the same prefix (a service named "cronos" gets CRONOS_SERVICE_HOST).
  */
 function unknownVariables(environment: Readonly<Record<string, string | undefined>>): string[] {
-  const known = [...settingNames, "config"].map(environmentName);
+  const known = [...settingNames, "config"].map(environmentVariableName);
   return Object.keys(environment)
     .filter((name) => name.startsWith("CRONOS_") && !known.includes(name))
-    .filter((name) => !isOfClients(name, environment))
+    .filter((name) => !isClientVariable(name, environment))
     .map((name) => {
       if (name === "CRONOS_PASSWORD") {
         return `${name} is for clients: the server's password is set with CRONOS_REQUIREPASS`;
@@ -107,22 +110,24 @@ function unknownVariables(environment: Readonly<Record<string, string | undefine
  * Returns whether the variable is meant for `cronosdb shell`. CRONOS_PASSWORD without
  * CRONOS_REQUIREPASS may have been meant for the server.
  */
-function isOfClients(name: string, environment: Readonly<Record<string, unknown>>): boolean {
+function isClientVariable(name: string, environment: Readonly<Record<string, unknown>>): boolean {
   if (name === "CRONOS_PASSWORD") return "CRONOS_REQUIREPASS" in environment;
   return name === "CRONOS_URL";
 }
 
 /** The maximum edit distance at which a variable counts as a misspelt CRONOS_REQUIREPASS. */
-const missedEditsMax = 3;
+const misspellingEditsMax = 3;
 
 /** Throws for a misspelt CRONOS_REQUIREPASS: the server would be open to everybody. */
-function rejectMissedPassword(environment: Readonly<Record<string, string | undefined>>): void {
-  const right = environmentName("requirepass");
+function rejectMisspeltPasswordVariable(
+  environment: Readonly<Record<string, string | undefined>>,
+): void {
+  const right = environmentVariableName("requirepass");
   const letters = (name: string): string => name.toUpperCase().replaceAll("_", "");
   const missed = Object.keys(environment).find((name) => {
     if (name === right) return false;
     const isLonger = /^CRONOS(?:DB)?REQUIREPASS/.test(letters(name));
-    return isLonger || editDistance(letters(name), letters(right)) <= missedEditsMax;
+    return isLonger || editDistance(letters(name), letters(right)) <= misspellingEditsMax;
   });
   if (missed === undefined) return;
   const text = `Unknown environment variable ${missed}: the password is set with ${right}`;
@@ -166,13 +171,16 @@ function layer(
     // An environment file that was saved on Windows leaves a carriage return at the end of each
     // value.
     const value = typeof written === "string" ? written.replace(/\r+$/, "") : written;
-    const result = declaration[name].check.safeParse(value);
+    const result = settingDeclarations[name].check.safeParse(value);
     if (!result.success) {
       const expected = result.error.issues[0]?.message ?? "";
-      const { isSecret = false, mayHaveSecret = isSecret }: Setting = declaration[name];
+      const { isSecret = false, mayHaveSecret = isSecret }: Setting = settingDeclarations[name];
       throw mayHaveSecret ? invalidSecret(place, expected) : invalid(place, value, expected);
     }
-    values[name] = { value: result.data, warning: missingUnit(declaration[name], place, value) };
+    values[name] = {
+      value: result.data,
+      warning: missingUnit(settingDeclarations[name], place, value),
+    };
   }
   return values;
 }
@@ -205,13 +213,13 @@ function invalidSecret(place: string, expected: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", `Invalid ${place}: expected ${expected}`, { details });
 }
 
-interface NameSpace {
+interface KnownNames {
   readonly known: readonly string[];
   readonly what: string;
   readonly where: string;
 }
 
-function rejectUnknown(written: readonly string[], space: NameSpace): void {
+function rejectUnknown(written: readonly string[], space: KnownNames): void {
   const unknown = written.find((name) => !space.known.includes(name));
   if (unknown === undefined) return;
   throw new CronosError("INVALID_ARGUMENT", unknownText(unknown, space), {
@@ -219,7 +227,7 @@ function rejectUnknown(written: readonly string[], space: NameSpace): void {
   });
 }
 
-function unknownText(name: string, { known, what, where }: NameSpace): string {
+function unknownText(name: string, { known, what, where }: KnownNames): string {
   const nearest = nearestName(name, known);
   const hint = nearest === undefined ? "" : `: did you mean ${JSON.stringify(nearest)}?`;
   return `Unknown ${what} ${JSON.stringify(name)} in ${where}${hint}`;

@@ -64,7 +64,7 @@ export function checkClientTls({ ca, cert, key }: ClientTlsFiles): void {
  * Returns a string that changes whenever the files do: their content, or the error from reading
  * them. Returns undefined for pipes, such as <(command) in a shell, which can be read only once.
  */
-export function tlsFilesNow({ cert, key, ca }: TlsFiles): string | undefined {
+export function tlsFilesSnapshot({ cert, key, ca }: TlsFiles): string | undefined {
   const paths = ca === undefined ? [cert, key] : [cert, key, ca];
   try {
     if (!paths.every((path) => statSync(path).isFile())) return undefined;
@@ -97,7 +97,7 @@ const certificateBlock = /-----BEGIN ((?:X509 |TRUSTED )?CERTIFICATE)-----[^]*?-
 
 function certificatesIn(file: PemFile): readonly X509Certificate[] {
   const blocks = file.text.match(certificateBlock) ?? [];
-  if (blocks.length === 0) throw invalid(file, notA("CERTIFICATE", file));
+  if (blocks.length === 0) throw invalid(file, explainMissingPemBlock("CERTIFICATE", file));
   return blocks.map((block) => attempt(file, () => new X509Certificate(block)));
 }
 
@@ -108,12 +108,15 @@ function privateKeyIn(file: PemFile): KeyObject {
     throw invalid(file, `it needs a passphrase, which the server cannot ask for: ${remove}`);
   }
   const hasKey = /-----END [A-Z ]*PRIVATE KEY-----/.test(text);
-  if (!hasKey) throw invalid(file, notA("PRIVATE KEY", file));
+  if (!hasKey) throw invalid(file, explainMissingPemBlock("PRIVATE KEY", file));
   return attempt(file, () => createPrivateKey(text));
 }
 
 /** Explains why a file does not contain the expected kind of PEM block. */
-function notA(kind: "CERTIFICATE" | "PRIVATE KEY", { setting, text }: PemFile): string {
+function explainMissingPemBlock(
+  kind: "CERTIFICATE" | "PRIVATE KEY",
+  { setting, text }: PemFile,
+): string {
   if (text.trim() === "") return "it is empty";
   if (new RegExp(`-----BEGIN [A-Z0-9 ]*${kind}-----`).test(text)) return "it is truncated";
   const other = kind === "CERTIFICATE" ? "PRIVATE KEY" : "CERTIFICATE";

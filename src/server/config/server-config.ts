@@ -8,7 +8,7 @@ import { defaultClusterName } from "../../log/jetstream/cluster-name.ts";
 import { isNatsAddress, shownAddresses } from "../../log/jetstream/nats-address.ts";
 import type { ConsoleMode } from "../../protocols/http/console/web-settings.ts";
 import type { BackupSchedule } from "../scheduled-backups.ts";
-import { declaration } from "./declaration.ts";
+import { settingDeclarations } from "./declaration.ts";
 import type { SettingValues } from "./declaration.ts";
 import type { ListenAddress, ListenerName } from "./listen-address.ts";
 import { formatListenAddress, isLoopback, listenerNames } from "./listen-address.ts";
@@ -16,7 +16,7 @@ import type { AllowedHost } from "./allowed-hosts.ts";
 import { defaultLogBytesMax } from "./nats-settings.ts";
 import type { CredentialsFile } from "./read-credentials.ts";
 import type { MongoIsolation } from "../../protocols/mongo/sessions/isolation.ts";
-import type { Processes, ShardPorts } from "./shard-settings.ts";
+import type { ProcessCountSetting, ShardPortsSetting } from "./shard-settings.ts";
 
 /** The server's configuration. A listener without an address is disabled. */
 export interface ServerConfig extends Readonly<Partial<Record<ListenerName, ListenAddress>>> {
@@ -59,8 +59,8 @@ export interface ServerConfig extends Readonly<Partial<Record<ListenerName, List
   /** The schedule of automatic backups. If omitted, there are none. */
   readonly backups?: BackupSchedule;
   readonly balancer: SettingValues["balancer"];
-  readonly processes: Processes;
-  readonly shardPorts: ShardPorts;
+  readonly processes: ProcessCountSetting;
+  readonly shardPorts: ShardPortsSetting;
   /** The cluster settings. If omitted, the server is standalone. */
   readonly cluster?: ClusterConfig;
   /**
@@ -208,7 +208,7 @@ const withoutCluster = {
 } as const satisfies Partial<SettingValues>;
 
 /** Removes the cluster settings after --detach, which finishes before the shard processes start. */
-export function afterDetach(values: SettingValues): SettingValues {
+export function settingsAfterDetach(values: SettingValues): SettingValues {
   if (!values.detach) return values;
   return { ...values, ...withoutCluster, cluster: "off" };
 }
@@ -221,20 +221,20 @@ function tlsSettings(values: SettingValues): Pick<ServerConfig, "tls"> {
   const { "tls-cert": cert, "tls-key": key, "tls-ca": ca, "tls-only": isOnly } = values;
   const { "udp-addr": udp } = values;
   if (cert !== "off" && key === "off") {
-    throw refused("tls-cert", cert, "It must be given together with --tls-key");
+    throw refusedSettingError("tls-cert", cert, "It must be given together with --tls-key");
   }
   if (key !== "off" && cert === "off") {
-    throw refused("tls-key", key, "It must be given together with --tls-cert");
+    throw refusedSettingError("tls-key", key, "It must be given together with --tls-cert");
   }
   if (cert === "off") {
     const together = "It must be given together with --tls-cert and --tls-key";
-    if (isOnly) throw refused("tls-only", "true", together);
+    if (isOnly) throw refusedSettingError("tls-only", "true", together);
     if (ca === "off") return {};
-    throw refused("tls-ca", ca, together);
+    throw refusedSettingError("tls-ca", ca, together);
   }
   if (isOnly && udp !== "off") {
     const text = "It is plain text, which --tls-only does not allow: leave it off";
-    throw refused("udp-addr", formatListenAddress(udp), text);
+    throw refusedSettingError("udp-addr", formatListenAddress(udp), text);
   }
   return { tls: { cert, key, isOnly, ...(ca === "off" ? {} : { ca }) } };
 }
@@ -257,14 +257,19 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
   if (!servers.every((server) => isNatsAddress(server))) {
     const form = "It must be off or addresses as tls://a:4222,b:4222,c:4222";
     const login = ", the first with user:password@ or token@ in percent-encoding after the scheme";
-    throw refused("cluster", shownAddresses(cluster), cluster.includes("@") ? form + login : form);
+    throw refusedSettingError(
+      "cluster",
+      shownAddresses(cluster),
+      cluster.includes("@") ? form + login : form,
+    );
   }
   // A detaching server is not a cluster node, so it needs no unique name.
   const isNode = !values.detach;
-  const isOwnName = node !== declaration["node-id"].default && /^[A-Za-z0-9_-]{1,64}$/.test(node);
+  const isOwnName =
+    node !== settingDeclarations["node-id"].default && /^[A-Za-z0-9_-]{1,64}$/.test(node);
   if (isNode && !isOwnName) {
     const expected = "Each node of a cluster needs a name of its own: letters, digits, - and _";
-    throw refused("node-id", node, expected);
+    throw refusedSettingError("node-id", node, expected);
   }
   const logBytesMax = values["cluster-max-bytes"];
   const isTls = tls !== undefined || servers.some((server) => server.startsWith("tls://"));
@@ -290,7 +295,8 @@ function clusterCredentials(values: SettingValues): Pick<ClusterConfig, "credent
   const settings = ["cluster-creds", "cluster-nkey"] as const;
   const [setting, other] = settings.filter((name) => values[name] !== "off");
   if (setting === undefined) return {};
-  if (other !== undefined) throw refused(other, values[other], `--${setting} has a key already`);
+  if (other !== undefined)
+    throw refusedSettingError(other, values[other], `--${setting} has a key already`);
   return { credentials: { setting, path: values[setting] } };
 }
 
@@ -303,7 +309,11 @@ function rejectWithoutCluster(values: SettingValues): void {
   const names = Object.keys(withoutCluster) as (keyof typeof withoutCluster)[];
   const given = names.find((name) => values[name] !== withoutCluster[name]);
   if (given === undefined) return;
-  throw refused(given, String(values[given]), "It must be given together with --cluster");
+  throw refusedSettingError(
+    given,
+    String(values[given]),
+    "It must be given together with --cluster",
+  );
 }
 
 /** Returns the TLS files for the NATS connection, or undefined if none is configured. */
@@ -314,10 +324,18 @@ function clusterTls(values: SettingValues): ClientTlsFiles | undefined {
   const key = fileOf(values["cluster-tls-key"]);
   if (ca === undefined && cert === undefined && key === undefined) return undefined;
   if (cert !== undefined && key === undefined) {
-    throw refused("cluster-tls-cert", cert, "It must be given together with --cluster-tls-key");
+    throw refusedSettingError(
+      "cluster-tls-cert",
+      cert,
+      "It must be given together with --cluster-tls-key",
+    );
   }
   if (key !== undefined && cert === undefined) {
-    throw refused("cluster-tls-key", key, "It must be given together with --cluster-tls-cert");
+    throw refusedSettingError(
+      "cluster-tls-key",
+      key,
+      "It must be given together with --cluster-tls-cert",
+    );
   }
   return { ...(ca && { ca }), ...(cert && { cert }), ...(key && { key }) };
 }
@@ -326,7 +344,7 @@ function clusterTls(values: SettingValues): ClientTlsFiles | undefined {
 function rejectUnavailable(values: SettingValues): void {
   if (values["data-dir"] === ":memory:") {
     // An in-memory database has a simulated clock, so no event would ever fire.
-    throw refused("data-dir", ":memory:", "A server keeps its data in a directory");
+    throw refusedSettingError("data-dir", ":memory:", "A server keeps its data in a directory");
   }
 }
 
@@ -337,7 +355,7 @@ function rejectPublic(values: SettingValues): void {
     if (isLoopback(address.host)) continue;
     // UDP has no authentication.
     if (name !== "udp" && values.requirepass !== "") continue;
-    throw refused(
+    throw refusedSettingError(
       `${name}-addr`,
       formatListenAddress(address),
       "It can be reached from other machines without a password: " +
@@ -346,7 +364,7 @@ function rejectPublic(values: SettingValues): void {
   }
 }
 
-function refused(field: string, value: string, expected: string): CronosError {
+function refusedSettingError(field: string, value: string, expected: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", `Refused --${field} ${value}: ${expected}`, {
     details: { field, value, expected },
   });

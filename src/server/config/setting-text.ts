@@ -2,7 +2,7 @@
 import { redacted } from "../../base/masked-url.ts";
 import { shownAddresses } from "../../log/jetstream/nats-address.ts";
 import { formatHost } from "./allowed-hosts.ts";
-import { declaration } from "./declaration.ts";
+import { settingDeclarations } from "./declaration.ts";
 import type { SettingName, SettingValues } from "./declaration.ts";
 import type { Setting } from "./setting.ts";
 import { formatListenAddress } from "./listen-address.ts";
@@ -11,7 +11,7 @@ import { formatDuration, formatSize } from "./units.ts";
 /** Returns a setting's canonical text, so that equal values match however they were written. */
 export function settingText(name: SettingName, values: SettingValues): string {
   const value = values[name];
-  const { form }: Setting = declaration[name];
+  const { form }: Setting = settingDeclarations[name];
   if (typeof value === "object") {
     if ("port" in value) return formatListenAddress(value);
     const texts = value.map((each) => (typeof each === "string" ? each : formatHost(each)));
@@ -23,9 +23,9 @@ export function settingText(name: SettingName, values: SettingValues): string {
 }
 
 /** Returns a setting's text with passwords redacted. */
-export function shownSetting(name: SettingName, values: SettingValues): string {
+export function redactedSettingText(name: SettingName, values: SettingValues): string {
   const text = settingText(name, values);
-  const { isSecret = false }: Setting = declaration[name];
+  const { isSecret = false }: Setting = settingDeclarations[name];
   if (isSecret) return text === "" ? text : redacted;
   return name === "cluster" ? shownAddresses(text) : text;
 }

@@ -1,10 +1,10 @@
 /** Declares the sharding settings. declaration.ts includes them. */
 import { SHARDS_MAX } from "../../cluster/slot-map.ts";
 import { balancerModes } from "../../sharding/placement/load-balancer.ts";
-import { oneOf, parsed } from "./setting-checks.ts";
+import { enumCheck, parserCheck } from "./setting-checks.ts";
 
-export type Processes = number | "auto" | "last";
-export type ShardPorts = number | "auto" | "off";
+export type ProcessCountSetting = number | "auto" | "last";
+export type ShardPortsSetting = number | "auto" | "off";
 
 const PORT_MAX = 65_535;
 
@@ -13,31 +13,31 @@ export const shardSettings = {
     form: "count",
     default: "last",
     help: "Number of shards, one process each; auto: one per core; last: unchanged, at first 1",
-    check: parsed(parseProcesses, `a number from 1 to ${SHARDS_MAX}, auto or last`),
+    check: parserCheck(parseProcesses, `a number from 1 to ${SHARDS_MAX}, auto or last`),
   },
   "shard-ports": {
     form: "port",
     default: "auto",
     help: "First of the shards' ports for Redis Cluster clients; auto: the RESP port plus 1",
-    check: parsed(parseShardPorts, "a port, auto or off"),
+    check: parserCheck(parseShardPorts, "a port, auto or off"),
   },
   balancer: {
     form: "mode",
     default: "on",
     help: "Automatic placement on shards: on, new (places new data, moves nothing later) or off",
-    check: oneOf(balancerModes),
+    check: enumCheck(balancerModes),
     reload: "yes",
   },
 } as const;
 
-export function parseProcesses(text: string): Processes | undefined {
+export function parseProcesses(text: string): ProcessCountSetting | undefined {
   const word = text.trim().toLowerCase();
   if (word === "auto" || word === "last") return word;
   return /^[1-9]\d?$/.test(word) && Number(word) <= SHARDS_MAX ? Number(word) : undefined;
 }
 
 /** Parses --shard-ports. 0 picks free ports. */
-export function parseShardPorts(text: string): ShardPorts | undefined {
+export function parseShardPorts(text: string): ShardPortsSetting | undefined {
   const word = text.trim().toLowerCase();
   if (word === "auto" || word === "off") return word;
   return /^\d{1,5}$/.test(word) && Number(word) <= PORT_MAX - SHARDS_MAX ? Number(word) : undefined;

@@ -19,7 +19,7 @@ import type {
 import type { UdpCounts } from "../../protocols/udp/listen.ts";
 import type { CallObservation } from "../../protocols/grpc/services/open-call.ts";
 import type { HttpObservation } from "../../protocols/http/http-server.ts";
-import type { BackupCounts } from "../scheduled-backups.ts";
+import type { BackupStatistics } from "../scheduled-backups.ts";
 import { LimitMetrics } from "./limit-metrics.ts";
 import { TimingHistogram } from "./timing-histogram.ts";
 import { ShardMetrics } from "./shard-metrics.ts";
@@ -68,14 +68,14 @@ const requestBounds = [0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.5, 1, 5, 30
 const eventLoopPrecisionMs = 100;
 
 /** The statistics of the RESP listener. */
-export interface RespObservation {
+export interface RespStatistics {
   /** The number of connected clients. The other two fields are totals since startup. */
   readonly clients: number;
   readonly connections: number;
   readonly commands: number;
 }
 
-const noBackups: BackupCounts = { lastSuccess: undefined, lastBytes: 0, errors: 0 };
+const noBackups: BackupStatistics = { lastSuccess: undefined, lastBytes: 0, errors: 0 };
 const noDatagrams: UdpCounts = { datagrams: 0, points: 0, datagramsDropped: 0, pointsDropped: 0 };
 const udpTotals: Readonly<Record<keyof UdpCounts, string>> = {
   datagrams: "UDP datagrams received",
@@ -130,9 +130,9 @@ export class ServerMetrics implements EngineMetrics {
   readonly #refusedSampleRequests: Counter<"protocol">;
   readonly #httpDurations: Histogram<"path">;
   #udp: () => UdpCounts = () => noDatagrams;
-  #resp: () => RespObservation = () => ({ clients: 0, connections: 0, commands: 0 });
+  #resp: () => RespStatistics = () => ({ clients: 0, connections: 0, commands: 0 });
   #validTo: () => number = () => Number.NaN;
-  #backups: () => BackupCounts = () => noBackups;
+  #backups: () => BackupStatistics = () => noBackups;
   readonly #respDurations = new TimingHistogram(
     "cronosdb_resp_command_duration_seconds",
     "Time from a RESP command's arrival to its reply, excluding time spent blocked",
@@ -246,7 +246,7 @@ export class ServerMetrics implements EngineMetrics {
   }
 
   /** Sets the source of the RESP metrics. */
-  observeResp(observe: () => RespObservation): void {
+  observeResp(observe: () => RespStatistics): void {
     this.#resp = observe;
   }
 
@@ -273,7 +273,7 @@ export class ServerMetrics implements EngineMetrics {
   }
 
   /** Sets the source of the automatic backup metrics. */
-  observeBackups(observe: () => BackupCounts): void {
+  observeBackups(observe: () => BackupStatistics): void {
     this.#backups = observe;
   }
 

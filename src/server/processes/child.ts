@@ -4,26 +4,26 @@ import type { ChildProcess, StdioOptions } from "node:child_process";
 import type { Socket } from "node:net";
 import { CronosError } from "../../base/errors.ts";
 import type { ErrorCode } from "../../base/errors.ts";
-import { shardVariable } from "./messages.ts";
-import type { Order, ShardMessage, Start } from "./messages.ts";
+import { shardEnvironmentVariable } from "./messages.ts";
+import type { SupervisorCommand, ShardMessage, StartMessage } from "./messages.ts";
 
 type Kind = ShardMessage["kind"];
 type MessageOf<Wanted extends Kind> = Extract<ShardMessage, { readonly kind: Wanted }>;
 
-export class Child {
+export class ShardChildProcess {
   /** Resolves with the reason when the process has exited. */
   readonly ended: Promise<CronosError>;
   /** The number of pings sent since the process's last message. */
   unanswered = 0;
   readonly #process: ChildProcess;
   /** The latest received message of each kind. */
-  readonly #heard = new Map<Kind, ShardMessage>();
+  readonly #lastMessages = new Map<Kind, ShardMessage>();
   #hasEnded = false;
 
   /** Forks this program with the same arguments, as the process of a shard. */
-  constructor(start: Start, onMessage: (message: ShardMessage, socket?: Socket) => void) {
+  constructor(start: StartMessage, onMessage: (message: ShardMessage, socket?: Socket) => void) {
     const [, program = "", ...args] = process.argv;
-    const env = { ...process.env, [shardVariable]: String(start.place.shard) };
+    const env = { ...process.env, [shardEnvironmentVariable]: String(start.place.shard) };
     const stdio: StdioOptions = ["ignore", "ignore", "inherit", "ipc"];
     const child = fork(program, args, { env, stdio, serialization: "advanced" });
     // Node unrefs the channel once a socket has been sent. If the last child's exit is seen before
@@ -32,7 +32,7 @@ export class Child {
     child.send(start, () => {});
     this.#process = child;
     child.on("message", (message: ShardMessage, socket?: Socket) => {
-      this.#heard.set(message.kind, message);
+      this.#lastMessages.set(message.kind, message);
       this.unanswered = 0;
       onMessage(message, socket);
     });
@@ -53,7 +53,7 @@ export class Child {
   }
 
   get isReady(): boolean {
-    return !this.#hasEnded && this.#heard.has("ready");
+    return !this.#hasEnded && this.#lastMessages.has("ready");
   }
 
   /** Whether the process has closed its shard and exited cleanly. */
@@ -62,7 +62,7 @@ export class Child {
   }
 
   heard<Wanted extends Kind>(kind: Wanted): MessageOf<Wanted> | undefined {
-    return this.#heard.get(kind) as MessageOf<Wanted> | undefined;
+    return this.#lastMessages.get(kind) as MessageOf<Wanted> | undefined;
   }
 
   /** Resolves with the latest or next matching message. Rejects if the process exits first. */
@@ -84,7 +84,7 @@ export class Child {
   /**
    * Sends a command to the process. A socket that is passed also stays open here (see ClientPorts).
    */
-  order(order: Order, socket?: Socket): void {
+  order(order: SupervisorCommand, socket?: Socket): void {
     this.#process.send(order, socket, { keepOpen: true }, () => {});
   }
 

@@ -12,34 +12,34 @@ import { getOrCreate } from "../../base/maps.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import { listenError } from "../listen-error.ts";
 import type { ProbePort } from "../probe-port.ts";
-import type { Child } from "./child.ts";
+import type { ShardChildProcess } from "./child.ts";
 import { sharedPortNames } from "./messages.ts";
-import type { ShardPlace, SharedPortName, Suspended } from "./messages.ts";
+import type { ShardProcessInfo, SharedPortName, SuspendedClientMessage } from "./messages.ts";
 import { stopReading } from "./stop-reading.ts";
 
 /** The maximum number of connections that wait while no process is ready. */
 const WAITING_MAX = 511;
 
-type Taker = Pick<Child, "order">;
-type Client = readonly [order: SharedPortName | Suspended, socket: Socket];
+type AcceptingProcess = Pick<ShardChildProcess, "order">;
+type Client = readonly [order: SharedPortName | SuspendedClientMessage, socket: Socket];
 
 export class ClientPorts {
-  readonly addresses: ShardPlace["ports"] = {};
-  readonly #takers: (port: SharedPortName) => readonly Taker[];
+  readonly addresses: ShardProcessInfo["ports"] = {};
+  readonly #acceptingProcesses: (port: SharedPortName) => readonly AcceptingProcess[];
   readonly #listeners: Server[] = [];
   readonly #waiting: Client[] = [];
   /** The queue of connections assigned to each process. Only the first has been offered to it. */
-  readonly #assigned = new Map<Taker, Client[]>();
+  readonly #assigned = new Map<AcceptingProcess, Client[]>();
   /**
    * The round-robin counters. Each port has its own, so one program's connections are spread
    * evenly.
    */
-  readonly #turns = { grpc: 0, http: 0, resp: 0, mongo: 0 };
+  readonly #roundRobin = { grpc: 0, http: 0, resp: 0, mongo: 0 };
   #isClosed = false;
 
   /** `takers` returns the processes that currently accept clients on a port. */
-  constructor(takers: (port: SharedPortName) => readonly Taker[]) {
-    this.#takers = takers;
+  constructor(takers: (port: SharedPortName) => readonly AcceptingProcess[]) {
+    this.#acceptingProcesses = takers;
   }
 
   async listen(config: Pick<ServerConfig, SharedPortName>, probes?: ProbePort): Promise<void> {
@@ -62,8 +62,9 @@ export class ClientPorts {
 
   /** Assigns waiting connections. Call this whenever the available processes may have changed. */
   handOut(): void {
-    const known = new Map<SharedPortName, readonly Taker[]>();
-    const takersOf = (port: SharedPortName) => getOrCreate(known, port, () => this.#takers(port));
+    const known = new Map<SharedPortName, readonly AcceptingProcess[]>();
+    const takersOf = (port: SharedPortName) =>
+      getOrCreate(known, port, () => this.#acceptingProcesses(port));
     for (const [taker, clients] of this.#assigned) {
       const isGone = clients[1] !== undefined && !takersOf(portOf(clients[1])).includes(taker);
       if (isGone) this.#waiting.push(...clients.splice(1));
@@ -75,7 +76,7 @@ export class ClientPorts {
         this.#waiting.push(client);
         continue;
       }
-      const taker = takers[this.#turns[port]++ % takers.length] as Taker;
+      const taker = takers[this.#roundRobin[port]++ % takers.length] as AcceptingProcess;
       const clients = this.#assigned.get(taker) ?? [];
       this.#assigned.set(taker, clients);
       if (clients.push(client) === 1) taker.order(...client);
@@ -84,7 +85,7 @@ export class ClientPorts {
   }
 
   /** Handles a process's reply to an offered connection. */
-  offered(taker: Taker, isTaken: boolean): void {
+  offered(taker: AcceptingProcess, isTaken: boolean): void {
     const clients = this.#assigned.get(taker) ?? [];
     const client = clients.shift();
     if (clients[0] !== undefined) taker.order(...clients[0]);
@@ -93,13 +94,13 @@ export class ClientPorts {
   }
 
   /** Reassigns a client that a process has suspended while it hands over its shard. */
-  takeBack(client: Suspended, socket: Socket | undefined): void {
+  takeBack(client: SuspendedClientMessage, socket: Socket | undefined): void {
     if (socket === undefined) return;
     stopReading(socket.on("error", () => {}));
     this.#take([client, socket]);
   }
 
-  ended(taker: Taker): void {
+  ended(taker: AcceptingProcess): void {
     const clients = this.#assigned.get(taker) ?? [];
     this.#assigned.delete(taker);
     for (const client of clients) this.#take(client);

@@ -11,7 +11,7 @@ import type { ShardControlParts } from "../../sharding/shard-control.ts";
 import type { Shards } from "../../sharding/shards.ts";
 import type { ListenContext } from "../server.ts";
 
-export function startKeepers(
+export function startClusterReconcilers(
   shards: Shards,
   node: OpenNode,
   { clock, log, config }: Pick<ListenContext, "clock" | "log" | "config">,

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
-import { FrontReports } from "./front-reports.ts";
+import { GatewayReports } from "./front-reports.ts";
 
 test("the meta shard counts the requests of other processes, periodically and on demand", async (t) => {
   const all = await SimulatedShards.start(t, { count: 2 });
-  const meta = new FrontReports(all.shards(0).links, all.time);
-  const other = new FrontReports(all.shards(1).links, all.time);
+  const meta = new GatewayReports(all.shards(0).links, all.time);
+  const other = new GatewayReports(all.shards(1).links, all.time);
   const seen: unknown[] = [];
   const note = (...what: unknown[]): void => void seen.push(what.at(-1));
   meta.sendTo({ metrics: { grpcCall: note, httpRequest: note }, requests: { count: note } });

@@ -11,7 +11,7 @@ import type { RequestTracker } from "../../protocols/http/influx/request-tracker
 import type { ServerMetrics } from "../metrics/server-metrics.ts";
 
 const REPORT_MS = 100;
-const ANSWER_MS_MAX = 1_000;
+const REPLY_TIMEOUT_MS = 1_000;
 
 /** The number of connections per listener, excluding connections proxied to the meta shard. */
 export type ConnectionCounts = Readonly<Record<string, number>>;
@@ -37,7 +37,7 @@ interface Receivers {
   readonly requests: Pick<RequestTracker, "count">;
 }
 
-export class FrontReports {
+export class GatewayReports {
   connections: () => ConnectionCounts = () => ({});
   readonly #links: Links;
   readonly #clock: Clock;
@@ -70,7 +70,7 @@ export class FrontReports {
   async collect(): Promise<ConnectionCounts[]> {
     const asked = this.#links.others.map((other) => {
       const counts = this.#service.call(other, "connections").catch(() => undefined);
-      return within(this.#clock, ANSWER_MS_MAX, counts);
+      return within(this.#clock, REPLY_TIMEOUT_MS, counts);
     });
     return (await Promise.all(asked)).filter((counts) => counts !== undefined);
   }

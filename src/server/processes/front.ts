@@ -9,13 +9,13 @@ import type { Engine } from "../../engine/engine.ts";
 import { formatListenAddress } from "../config/listen-address.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import { listenForMongo } from "../listen-mongo.ts";
-import { logFaults } from "../listeners.ts";
+import { grpcCallObserver } from "../listeners.ts";
 import type { ListenContext } from "../server.ts";
 import { webSettings } from "../web-settings.ts";
 import type { ServedShard } from "./serve-shard.ts";
 import type { SharedPorts } from "./shared-ports.ts";
 
-export interface FrontParts
+export interface GatewayParts
   extends
     Pick<ListenContext, "clock" | "log" | "clients" | "config" | "configNow" | "tls" | "cluster">,
     Pick<ServedShard, "shards" | "reports" | "relayLink"> {
@@ -23,13 +23,13 @@ export interface FrontParts
   readonly ports: SharedPorts;
 }
 
-interface FrontListener {
+interface GatewayListener {
   connections(): number;
   close(): Promise<void>;
 }
 
 /** Starts the listeners, and resolves with a function that closes them. */
-export async function startFront(parts: FrontParts): Promise<() => Promise<unknown>> {
+export async function startGateway(parts: GatewayParts): Promise<() => Promise<unknown>> {
   const { config, reports } = parts;
   const grpc = config.grpc && (await startGrpc(config.grpc, parts));
   const http = config.http && (await startHttp(config.http, parts));
@@ -43,7 +43,7 @@ export async function startFront(parts: FrontParts): Promise<() => Promise<unkno
   return () => Promise.all([grpc?.close(), http?.close(), mongo?.close()]);
 }
 
-async function startGrpc(address: ListenAddress, parts: FrontParts): Promise<FrontListener> {
+async function startGrpc(address: ListenAddress, parts: GatewayParts): Promise<GatewayListener> {
   const { listenGrpc } = await import("../../protocols/grpc/listen.ts");
   const { engine, clock, clients, tls, ports, reports, log } = parts;
   const listener = await listenGrpc({
@@ -54,16 +54,16 @@ async function startGrpc(address: ListenAddress, parts: FrontParts): Promise<Fro
     address: formatListenAddress(address),
     openPort: ports.opener("grpc"),
     front: ports.routeToMeta("grpc"),
-    onCall: logFaults(log, (call) => reports.grpcCall(call)),
+    onCall: grpcCallObserver(log, (call) => reports.grpcCall(call)),
   });
   return { connections: listener.connections, close: () => listener.drain().then(listener.close) };
 }
 
-function passedOn(): never {
+function throwNotForwarded(): never {
   throw new CronosError("INTERNAL", "Request should have been forwarded to shard 0");
 }
 
-async function startHttp(address: ListenAddress, parts: FrontParts): Promise<FrontListener> {
+async function startHttp(address: ListenAddress, parts: GatewayParts): Promise<GatewayListener> {
   const [
     { listenHttp },
     { publishRoutes },
@@ -82,11 +82,15 @@ async function startHttp(address: ListenAddress, parts: FrontParts): Promise<Fro
   if (parts.config.requiresAuth) access.requireCredentials();
   const requests = {
     count: (_: string, sender: string) => reports.pointsFrom(sender),
-    watch: passedOn,
+    watch: throwNotForwarded,
   };
   const takesPoints = (): boolean => !limits.isOn && shards.behind === undefined;
   const eventsOf = (namespace: string) => engine.eventsOf(namespace);
-  const own = { stats: engine, notReady: () => "Shard 0 does not answer", metrics: passedOn };
+  const own = {
+    stats: engine,
+    notReady: () => "Shard 0 does not answer",
+    metrics: throwNotForwarded,
+  };
   return listenHttp({
     ...address,
     routes: [...publishRoutes, ...subscribeRoutes, ...probeRoutes],

@@ -8,22 +8,22 @@ import type { SettingValues } from "../config/declaration.ts";
 import type { CheckedTls } from "../config/read-tls.ts";
 
 /** The environment variable that makes `cronosdb serve` run as a shard process. */
-export const shardVariable = "CRONOSDB_SHARD";
+export const shardEnvironmentVariable = "CRONOSDB_SHARD";
 
 /** The ports that the supervisor binds, and whose connections it distributes to all processes. */
 export const sharedPortNames = ["grpc", "http", "resp", "mongo"] as const;
 export type SharedPortName = (typeof sharedPortNames)[number];
 
-export function isShared(name: string): name is SharedPortName {
+export function isSharedPort(name: string): name is SharedPortName {
   return sharedPortNames.some((each) => each === name);
 }
 
 /** Returns whether all processes serve the MongoDB port. Fail points require a single process. */
-export function sharesMongo(config: ServerConfig): boolean {
+export function sharesMongoPort(config: ServerConfig): boolean {
   return !config.hasMongoFailPoints;
 }
 
-export interface ShardPlace {
+export interface ShardProcessInfo {
   readonly shard: number;
   /** The directory of the local sockets that link the processes. */
   readonly linksDir: string;
@@ -33,27 +33,27 @@ export interface ShardPlace {
    * The addresses of the shard's previous process, so that a restart keeps automatically chosen
    * ports.
    */
-  readonly before?: Ready | undefined;
+  readonly before?: ReadyMessage | undefined;
 }
 
 /**
  * The first message to a shard process. It carries the settings and the certificate, because
  * changes to their files must take effect only on a reload.
  */
-export interface Start {
-  readonly place: ShardPlace;
+export interface StartMessage {
+  readonly place: ShardProcessInfo;
   readonly values: SettingValues;
   readonly tls: CheckedTls | undefined;
 }
 
-export interface Ready {
+export interface ReadyMessage {
   readonly kind: "ready";
   readonly line?: ReadyLine | undefined;
   readonly shardPort?: number | undefined;
 }
 
 /** The shard processes that are needed. The meta shard sends this at startup and on each change. */
-export interface Planned {
+export interface PlanMessage {
   readonly kind: "planned";
   /** The number of shards. `held` lists the shards that must run on this machine. */
   readonly count: number;
@@ -70,15 +70,15 @@ export interface Planned {
 }
 
 /** A client's session, which is sent with its socket through the supervisor to another process. */
-export interface Suspended extends SuspendedClient {
+export interface SuspendedClientMessage extends SuspendedClient {
   readonly kind: "suspended";
   readonly port: SharedPortName;
 }
 
 export type ShardMessage =
-  | Suspended
-  | Planned
-  | Ready
+  | SuspendedClientMessage
+  | PlanMessage
+  | ReadyMessage
   | { readonly kind: "failed"; readonly code: string; readonly message: string }
   /** Reports whether the shard accepts clients. In a cluster, only its leader does. */
   | { readonly kind: "serving"; readonly isOn: boolean }
@@ -109,14 +109,14 @@ export type ShardMessage =
  * - "followed" acknowledges a "planned" message, once any directory removal for it has finished.
  * - "retire" gives up leadership on a cluster node, and precedes "drain".
  */
-export type Order =
+export type SupervisorCommand =
   | SharedPortName
-  | Suspended
+  | SuspendedClientMessage
   | ("ping" | "reload" | "followed" | "retire" | "drain" | "close")
   | SettingValues;
 
 /** Sends a message to the supervisor. Resolves once it is sent, or if the supervisor has exited. */
-export function tell(message: ShardMessage, socket?: Socket): Promise<void> {
+export function sendToSupervisor(message: ShardMessage, socket?: Socket): Promise<void> {
   return new Promise((resolve) => {
     process.send?.(message, socket, { keepOpen: true }, () => resolve());
   });

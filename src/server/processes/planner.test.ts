@@ -3,17 +3,19 @@ import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { addShards } from "../../sharding/placement/plan.ts";
-import type { Planned } from "./messages.ts";
-import { Planner } from "./planner.ts";
-import type { PlannerParts } from "./planner.ts";
+import type { PlanMessage } from "./messages.ts";
+import { ProcessPlanner } from "./planner.ts";
+import type { ProcessPlannerParts } from "./planner.ts";
 
 async function planned(t: TestContext) {
   const all = await SimulatedShards.start(t, { count: 3, spread: 1 });
-  const told: Planned[] = [];
-  const lead = async (given: Pick<PlannerParts, "processes" | "isNode">): Promise<Planner> => {
+  const told: PlanMessage[] = [];
+  const lead = async (
+    given: Pick<ProcessPlannerParts, "processes" | "isNode">,
+  ): Promise<ProcessPlanner> => {
     all.shards(0).balancer.onChange = () => {};
     const log = { info: () => {}, warn: assert.fail, error: assert.fail };
-    const planner = new Planner({
+    const planner = new ProcessPlanner({
       ...given,
       nodeId: "n1",
       clock: all.time,
@@ -28,7 +30,7 @@ async function planned(t: TestContext) {
   return { all, lead, take };
 }
 
-test("Planner gives a drained shard no slots before the supervisor has removed it", async (t) => {
+test("ProcessPlanner gives a drained shard no slots before the supervisor has removed it", async (t) => {
   const { all, lead, take } = await planned(t);
   await lead({ processes: 3, isNode: false });
   assert.deepEqual(take(), [
@@ -48,20 +50,20 @@ test("Planner gives a drained shard no slots before the supervisor has removed i
   assert.deepEqual(take()[0], [3, false]);
 });
 
-test("Planner uses a node's settings only while the cluster has no plan", async (t) => {
+test("ProcessPlanner uses a node's settings only while the cluster has no plan", async (t) => {
   const { all, lead } = await planned(t);
   for (const processes of ["last", 2, 3] as const) await lead({ processes, isNode: true });
   assert.deepEqual(all.shards(0).routes.map.owners, [0, 1]);
 });
 
-test("Planner removes a cluster's drained shards once the database is standalone", async (t) => {
+test("ProcessPlanner removes a cluster's drained shards once the database is standalone", async (t) => {
   const { lead, take } = await planned(t);
   await lead({ processes: 3, isNode: true });
   await lead({ processes: 1, isNode: false });
   assert.deepEqual(take().at(-1), [1, true]);
 });
 
-test("Planner applies --replicas only to a new cluster, and forgets old holders", async (t) => {
+test("ProcessPlanner applies --replicas only to a new cluster, and forgets old holders", async (t) => {
   const { all, lead } = await planned(t);
   const { balancer } = all.shards(0);
   await lead({ processes: 3, isNode: true });
@@ -69,7 +71,7 @@ test("Planner applies --replicas only to a new cluster, and forgets old holders"
   const warn = (_: unknown, text?: string): void => void warnings.push(String(text));
   const log = { info: () => {}, warn, error: assert.fail };
   const node = { processes: 3, replicas: 2, isNode: true, nodeId: "n1" };
-  const planner = new Planner({ ...node, clock: all.time, log, tell: () => {} });
+  const planner = new ProcessPlanner({ ...node, clock: all.time, log, tell: () => {} });
   await all.until(planner.lead(all.engine(0), all.shards(0)));
   assert.deepEqual([balancer.plan.replicas], [undefined]);
   assert.match(String(warnings), /keeps each shard on all nodes/);

@@ -22,36 +22,36 @@ import { withKeptShards } from "../../sharding/shard-control.ts";
 import type { Shards } from "../../sharding/shards.ts";
 import { countAllKeys } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
-import type { Processes } from "../config/shard-settings.ts";
+import type { ProcessCountSetting } from "../config/shard-settings.ts";
 import type { ServerLog } from "../server.ts";
-import type { Planned } from "./messages.ts";
+import type { PlanMessage } from "./messages.ts";
 
 /** How often a follower polls the plan. */
-const LOOK_MS = 250;
+const POLL_MS = 250;
 
-export interface PlannerParts {
+export interface ProcessPlannerParts {
   readonly clock: Clock;
   readonly log: ServerLog;
   /**
    * The --processes setting. After a restart by the supervisor it is "last", except in a cluster.
    */
-  readonly processes: Processes;
+  readonly processes: ProcessCountSetting;
   readonly isNode: boolean;
   readonly nodeId: string;
   readonly replicas?: ReplicaCount | undefined;
-  readonly tell: (planned: Planned) => void;
+  readonly tell: (planned: PlanMessage) => void;
 }
 
-export class Planner {
+export class ProcessPlanner {
   /** Whether this start brings a restored or standalone database into a cluster. */
   isEntering = false;
-  readonly #parts: PlannerParts;
-  #told = "";
+  readonly #parts: ProcessPlannerParts;
+  #lastReported = "";
   /** The plan changes that wait until the supervisor has acknowledged all reported plans. */
   readonly #waiting: (() => void)[] = [];
-  #unfollowed = 0;
+  #unacknowledged = 0;
 
-  constructor(parts: PlannerParts) {
+  constructor(parts: ProcessPlannerParts) {
     this.#parts = parts;
   }
 
@@ -77,7 +77,7 @@ export class Planner {
       const about = { shards: plan.map.owners.length };
       if (isMoving !== wasMoving) log.info(about, `${text} (time-series points too)`);
       wasMoving = isMoving;
-      this.#tell(engine, !isMoving);
+      this.#report(engine, !isMoving);
     };
     balancer.resume();
   }
@@ -90,16 +90,16 @@ export class Planner {
     const { clock } = this.#parts;
     const poll = (): void => {
       engine.refresh("keys");
-      this.#tell(engine, false, announced());
-      timer = clock.after(LOOK_MS, poll);
+      this.#report(engine, false, announced());
+      timer = clock.after(POLL_MS, poll);
     };
-    let timer = clock.after(LOOK_MS, poll);
-    this.#tell(engine, false, announced());
+    let timer = clock.after(POLL_MS, poll);
+    this.#report(engine, false, announced());
     return () => timer.cancel();
   }
 
   followed(): void {
-    if (--this.#unfollowed === 0) for (const resume of this.#waiting.splice(0)) resume();
+    if (--this.#unacknowledged === 0) for (const resume of this.#waiting.splice(0)) resume();
   }
 
   /**
@@ -107,9 +107,9 @@ export class Planner {
    * slots.
    */
   async change({ balancer }: Shards, change: (plan: ShardPlan) => ShardPlan): Promise<void> {
-    if (this.#unfollowed > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    if (this.#unacknowledged > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     return balancer.change((plan) => {
-      if (this.#unfollowed === 0) return change(plan);
+      if (this.#unacknowledged === 0) return change(plan);
       throw new CronosError("UNAVAILABLE", "Processes are starting or stopping: try again");
     });
   }
@@ -152,7 +152,7 @@ export class Planner {
    * Reports the plan if it has changed. This reads the tip (the newest state), because a change
    * that is not durable yet may need a shard again.
    */
-  #tell(engine: Engine, isReached: boolean, announced?: ReplicaAssignment): void {
+  #report(engine: Engine, isReached: boolean, announced?: ReplicaAssignment): void {
     const {
       shardParts: {
         shard: { tip },
@@ -162,7 +162,7 @@ export class Planner {
     const assignment = this.#parts.isNode ? (announced ?? readShardPlan(tip)) : {};
     const stored = storedShardCount(tip);
     const count = countAllKeys(tip) + seriesModels.catalog.databases.length;
-    const planned: Planned = {
+    const planned: PlanMessage = {
       kind: "planned",
       count: processesNeeded(tip),
       held: shardsHeldBy(assignment, this.#parts.nodeId, processesNeeded(tip)),
@@ -171,9 +171,9 @@ export class Planner {
       isReached,
       isEmpty: stored === 1 && count === 0 && firstNamespaceWithMap(tip) === undefined,
     };
-    if (JSON.stringify(planned) === this.#told) return;
-    this.#told = JSON.stringify(planned);
-    this.#unfollowed++;
+    if (JSON.stringify(planned) === this.#lastReported) return;
+    this.#lastReported = JSON.stringify(planned);
+    this.#unacknowledged++;
     this.#parts.tell(planned);
   }
 }

@@ -8,17 +8,17 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { holdLocksFor } from "../../ports/lock-holder.ts";
 import { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
-import { afterDetach, serverConfig } from "../config/server-config.ts";
-import { exitOnUncaught, openLog, reloadAtSignal } from "../run-server.ts";
-import type { RunOptions } from "../run-server.ts";
+import { settingsAfterDetach, serverConfig } from "../config/server-config.ts";
+import { exitOnUncaught, createLogger, reloadOnSignal } from "../run-server.ts";
+import type { RunServerOptions } from "../run-server.ts";
 import { RunningSettings } from "../running-settings.ts";
-import { tellConsole, tellWarnings } from "../tell-console.ts";
+import { redirectConsoleToLog, redirectWarningsToLog } from "../tell-console.ts";
 import { startTracing } from "../tracing/start-tracing.ts";
-import type { Start } from "./messages.ts";
-import { tell } from "./messages.ts";
-import { pinned, ShardProcess } from "./shard-process.ts";
+import type { StartMessage } from "./messages.ts";
+import { sendToSupervisor } from "./messages.ts";
+import { withPreviousAddresses, ShardProcess } from "./shard-process.ts";
 
-interface ShardOptions extends Pick<RunOptions, "parts" | "read"> {
+interface ShardOptions extends Pick<RunServerOptions, "parts" | "read"> {
   readonly onStarted: () => void;
 }
 
@@ -26,21 +26,21 @@ interface ShardOptions extends Pick<RunOptions, "parts" | "read"> {
 export async function runShard({ parts, read, onStarted }: ShardOptions): Promise<number> {
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => {});
   holdLocksFor(process.ppid);
-  const [{ place, values, tls: checked }] = (await once(process, "message")) as [Start];
-  const config = serverConfig(pinned(values, place));
-  const log = openLog(config.logLevel).child({ shard: place.shard });
+  const [{ place, values, tls: checked }] = (await once(process, "message")) as [StartMessage];
+  const config = serverConfig(withPreviousAddresses(values, place));
+  const log = createLogger(config.logLevel).child({ shard: place.shard });
   exitOnUncaught(log);
-  tellConsole(log);
-  tellWarnings(log);
+  redirectConsoleToLog(log);
+  redirectWarningsToLog(log);
   const { clock } = parts;
   // Only the meta shard logs reloads and certificate warnings, which other shards would duplicate.
   const quiet = place.shard === META_SHARD ? log : log.child({}, { level: "silent" });
   const tls = config.tls && new Certificate(config.tls, { clock, log: quiet, checked });
   let given: SettingValues | undefined;
-  const settings = new RunningSettings(pinned(values, place), {
-    read: () => pinned(given ?? afterDetach(read()), place),
+  const settings = new RunningSettings(withPreviousAddresses(values, place), {
+    read: () => withPreviousAddresses(given ?? settingsAfterDetach(read()), place),
     reloadTls: (files) => tls?.reload(files),
-    onReloaded: (inForce) => void tell({ kind: "reloaded", values: inForce }),
+    onReloaded: (inForce) => void sendToSupervisor({ kind: "reloaded", values: inForce }),
     log: quiet,
   });
   settings.onChange(({ logLevel }) => void (log.level = logLevel));
@@ -48,7 +48,7 @@ export async function runShard({ parts, read, onStarted }: ShardOptions): Promis
   const shard = new ShardProcess(place, config, { ...parts, log, tls, settings, onStarted });
   const status = await shard.run((all) => {
     given = all;
-    reloadAtSignal(settings);
+    reloadOnSignal(settings);
   });
   await tracing?.stop();
   return status;

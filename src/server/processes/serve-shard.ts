@@ -9,9 +9,9 @@ import type { RespListenOptions } from "../../protocols/resp/listen.ts";
 import { Routing } from "../../protocols/resp/routing/routing.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import { listenError } from "../listen-error.ts";
-import { FrontReports } from "./front-reports.ts";
+import { GatewayReports } from "./front-reports.ts";
 
-export interface ShardServing {
+export interface ServeShardOptions {
   readonly links: ShardsOptions;
   /** The options that all RESP listeners of this shard share. */
   readonly resp: Omit<RespListenOptions, "table" | "host" | "port">;
@@ -26,7 +26,7 @@ export interface ServedShard {
   readonly routing: Routing;
   /** The service for stale reads. It is set only on a cluster node. */
   readonly oldReads?: RespStaleReads | undefined;
-  readonly reports: FrontReports;
+  readonly reports: GatewayReports;
   readonly relayLink: RelayLink;
   readonly port: number | undefined;
   /** Returns the reason if any shard cannot accept writes. */
@@ -35,12 +35,15 @@ export interface ServedShard {
   drain(): Promise<void>;
 }
 
-export async function serveShard(engine: ShardEngine, serving: ShardServing): Promise<ServedShard> {
+export async function serveShard(
+  engine: ShardEngine,
+  serving: ServeShardOptions,
+): Promise<ServedShard> {
   const { address, host } = serving;
   const shards = new Shards(engine, serving.links);
   const resp = { ...serving.resp, table: commandTable };
   const routing = new Routing(shards, resp);
-  const reports = new FrontReports(shards.links, resp.clock);
+  const reports = new GatewayReports(shards.links, resp.clock);
   const relayLink = new RelayLink(shards.links);
   shards.onLeaving = (shard) => relayLink.finish(shard);
   await shards.start();

@@ -9,11 +9,11 @@ import type { RespStaleReads } from "../../protocols/resp/command.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { RespReplicaReads } from "../../protocols/resp/routing/old-reads.ts";
 import type { ServerConfig } from "../config/server-config.ts";
-import { commandParts } from "../listeners.ts";
+import { respServerOptions } from "../listeners.ts";
 import type { ServerParts } from "../server.ts";
-import type { ShardPlace } from "./messages.ts";
+import type { ShardProcessInfo } from "./messages.ts";
 
-export interface ServedCopy {
+export interface ServedReplica {
   readonly oldReads: RespStaleReads;
   /** Prepares the node's replicas for a stale read. See NodeReplicas.show(). */
   show(): Promise<boolean>;
@@ -21,13 +21,13 @@ export interface ServedCopy {
   close(): void;
 }
 
-export type ServeCopy = (engine: Engine, clients?: Clients) => ServedCopy;
+export type ServeReplica = (engine: Engine, clients?: Clients) => ServedReplica;
 
-export function copyServer(
-  { shard: own, linksDir }: ShardPlace,
+export function replicaServer(
+  { shard: own, linksDir }: ShardProcessInfo,
   config: ServerConfig,
   { clock, log }: ServerParts,
-): ServeCopy {
+): ServeReplica {
   const onFault = (err: unknown): void => log.error({ err }, "A link failed");
   const addressOf = (shard: number): string => `${linksDir}/copy-${shard}`;
   let last: NodeReplicas | undefined;
@@ -39,7 +39,14 @@ export function copyServer(
       addressOf,
       onFault,
     });
-    const resp = commandParts({ engine, clock, log, clients, config, configNow: () => config });
+    const resp = respServerOptions({
+      engine,
+      clock,
+      log,
+      clients,
+      config,
+      configNow: () => config,
+    });
     const refresh = (): void => engine.refresh("keys");
     const oldReads = new RespReplicaReads(copies, { ...resp, table: commandTable }, refresh);
     // Closing a listener removes the socket file, so that must finish before the next listener

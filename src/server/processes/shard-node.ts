@@ -9,11 +9,11 @@ import { noMetrics } from "../../engine/common/metrics.ts";
 import { openNode } from "../../engine/open/open-node.ts";
 import type { OpenNode } from "../../engine/open/open-node.ts";
 import { shardDirectory } from "../../engine/layout/directories.ts";
-import { clusterPlace } from "../cluster-place.ts";
+import { clusterJoinOptions } from "../cluster-place.ts";
 import type { ClusterConfig, ServerConfig } from "../config/server-config.ts";
 import type { ServerParts } from "../server.ts";
-import { tell } from "./messages.ts";
-import type { ServeCopy } from "./served-copy.ts";
+import { sendToSupervisor } from "./messages.ts";
+import type { ServeReplica } from "./served-copy.ts";
 
 export interface ShardNodeOptions extends Pick<ServerParts, "clock" | "log" | "leaseProgram"> {
   readonly shard: number;
@@ -24,7 +24,7 @@ export interface ShardNodeOptions extends Pick<ServerParts, "clock" | "log" | "l
    * it.
    */
   readonly serve: (engine: Engine, node: OpenNode) => Promise<() => Promise<void>>;
-  readonly serveCopy: ServeCopy;
+  readonly serveCopy: ServeReplica;
 }
 
 export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode> {
@@ -42,10 +42,10 @@ export async function openShardNode(options: ShardNodeOptions): Promise<OpenNode
     clock,
     warn,
     settings: config.engine,
-    place: { ...clusterPlace(config, cluster, shard), leaseProgram, shardCount },
+    place: { ...clusterJoinOptions(config, cluster, shard), leaseProgram, shardCount },
     deadlines: cluster.deadlines,
     isShard: true,
-    onSurplus: () => void tell({ kind: "surplus" }),
+    onSurplus: () => void sendToSupervisor({ kind: "surplus" }),
     info: (message) => log.info({}, message),
     lead: async (open) => {
       const engine = await open({ metrics: new BufferedMetrics(), warn });

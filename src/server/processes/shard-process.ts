@@ -27,25 +27,25 @@ import { listenerNames, parseListenAddress } from "../config/listen-address.ts";
 import type { ListenAddress } from "../config/listen-address.ts";
 import type { ClusterConfig, ServerConfig } from "../config/server-config.ts";
 import { exitCodes } from "../exit-codes.ts";
-import { commandParts } from "../listeners.ts";
-import { webhookOutbound } from "../post-webhooks.ts";
+import { respServerOptions } from "../listeners.ts";
+import { createWebhookSender } from "../post-webhooks.ts";
 import { reachableAddress, reachableHost } from "../reachable-address.ts";
 import { sendPoints } from "../send-points.ts";
 import { Server } from "../server.ts";
 import type { JoinedShards, ListenContext, ReadyLine, ServerParts } from "../server.ts";
-import { startKeepers } from "./cluster-keepers.ts";
-import { startFront } from "./front.ts";
+import { startClusterReconcilers } from "./cluster-keepers.ts";
+import { startGateway } from "./front.ts";
 import { loadProtocols } from "./load-protocols.ts";
-import { isShared, tell } from "./messages.ts";
-import type { Order, ShardPlace } from "./messages.ts";
-import { Planner } from "./planner.ts";
+import { isSharedPort, sendToSupervisor } from "./messages.ts";
+import type { SupervisorCommand, ShardProcessInfo } from "./messages.ts";
+import { ProcessPlanner } from "./planner.ts";
 import { serveShard } from "./serve-shard.ts";
-import type { ServedShard, ShardServing } from "./serve-shard.ts";
-import { copyServer } from "./served-copy.ts";
-import type { ServeCopy } from "./served-copy.ts";
+import type { ServedShard, ServeShardOptions } from "./serve-shard.ts";
+import { replicaServer } from "./served-copy.ts";
+import type { ServeReplica } from "./served-copy.ts";
 import { SharedPorts } from "./shared-ports.ts";
 
-const UPGRADE_LOOK_MS = 200;
+const UPGRADE_POLL_MS = 200;
 
 type Stop = () => Promise<void>;
 
@@ -55,9 +55,12 @@ interface ShardParts extends ServerParts {
 }
 
 /** Returns the settings with the listen addresses that the shard's previous process had bound. */
-export function pinned(values: SettingValues, { before, ports }: ShardPlace): SettingValues {
+export function withPreviousAddresses(
+  values: SettingValues,
+  { before, ports }: ShardProcessInfo,
+): SettingValues {
   const addresses = listenerNames.flatMap((name) => {
-    const isOwn = name === "mongo" ? ports.mongo === undefined : !isShared(name);
+    const isOwn = name === "mongo" ? ports.mongo === undefined : !isSharedPort(name);
     const address = isOwn ? parseListenAddress(before?.line?.[name] ?? "") : undefined;
     return address === undefined ? [] : [[`${name}-addr`, address] as const];
   });
@@ -65,13 +68,13 @@ export function pinned(values: SettingValues, { before, ports }: ShardPlace): Se
 }
 
 export class ShardProcess {
-  readonly #place: ShardPlace;
+  readonly #place: ShardProcessInfo;
   readonly #config: ServerConfig;
   readonly #parts: ShardParts;
-  readonly #planner: Planner;
-  readonly #orders = new Map<Order, Expected>();
+  readonly #planner: ProcessPlanner;
+  readonly #commands = new Map<SupervisorCommand, Deferred>();
   readonly #ports: SharedPorts;
-  readonly #serveCopy: ServeCopy;
+  readonly #serveCopy: ServeReplica;
   /** The bound Redis Cluster port, kept so that an automatically chosen port does not change. */
   #shardPort: number | undefined;
   /**
@@ -79,18 +82,23 @@ export class ShardProcess {
    */
   #retire: (() => Promise<boolean>) | undefined;
 
-  constructor(place: ShardPlace, config: ServerConfig, parts: ShardParts) {
+  constructor(place: ShardProcessInfo, config: ServerConfig, parts: ShardParts) {
     this.#place = place;
     this.#config = config;
     this.#parts = parts;
     this.#ports = new SharedPorts(place, parts.clock);
-    this.#serveCopy = copyServer(place, config, parts);
+    this.#serveCopy = replicaServer(place, config, parts);
     this.#shardPort = place.before?.shardPort;
     const isNode = config.cluster !== undefined;
     // A restarted process must not reapply --processes, because the plan may have changed since.
     const processes = place.before === undefined || isNode ? config.processes : "last";
     const ofNode = { isNode, nodeId: config.engine.nodeId, replicas: config.cluster?.replicas };
-    this.#planner = new Planner({ ...parts, ...ofNode, processes, tell: (it) => void tell(it) });
+    this.#planner = new ProcessPlanner({
+      ...parts,
+      ...ofNode,
+      processes,
+      tell: (it) => void sendToSupervisor(it),
+    });
   }
 
   /** Starts the shard, executes the supervisor's commands, and resolves with the exit status. */
@@ -99,15 +107,15 @@ export class ShardProcess {
       removeDirectory(this.#place.linksDir);
       process.exit(exitCodes.fault);
     });
-    process.on("message", (order: Order, socket?: Socket) => {
+    process.on("message", (order: SupervisorCommand, socket?: Socket) => {
       if (typeof order === "object") {
         if ("kind" in order) this.#ports.accept(order.port, socket, order);
         else reload(order);
       } else if (order === "reload") reload();
-      else if (order === "ping") void tell({ kind: "pong" });
-      else if (isShared(order)) this.#ports.accept(order, socket);
+      else if (order === "ping") void sendToSupervisor({ kind: "pong" });
+      else if (isSharedPort(order)) this.#ports.accept(order, socket);
       else if (order === "followed") this.#planner.followed();
-      else this.#ordered(order).resolve();
+      else this.#awaitedCommand(order).resolve();
     });
     if (!process.connected) return exitCodes.fault;
     let stop: Stop;
@@ -115,14 +123,14 @@ export class ShardProcess {
       stop = await this.#start();
     } catch (error) {
       const { code, message } = toCronosError(error);
-      await tell({ kind: "failed", code, message });
+      await sendToSupervisor({ kind: "failed", code, message });
       return exitCodes.fault;
     }
     if (this.#retire !== undefined) {
-      await this.#ordered("retire").promise;
-      await tell({ kind: "retired", hasHandedOver: await this.#retire() });
+      await this.#awaitedCommand("retire").promise;
+      await sendToSupervisor({ kind: "retired", hasHandedOver: await this.#retire() });
     }
-    await this.#ordered("drain").promise;
+    await this.#awaitedCommand("drain").promise;
     await stop();
     return exitCodes.ok;
   }
@@ -180,8 +188,8 @@ export class ShardProcess {
 
   #watchUpgrade(server: { readonly isUpgrading: boolean }, wasOn: boolean): void {
     const isOn = server.isUpgrading;
-    if (isOn !== wasOn) void tell({ kind: "upgrading", isOn });
-    this.#parts.clock.after(UPGRADE_LOOK_MS, () => this.#watchUpgrade(server, isOn));
+    if (isOn !== wasOn) void sendToSupervisor({ kind: "upgrading", isOn });
+    this.#parts.clock.after(UPGRADE_POLL_MS, () => this.#watchUpgrade(server, isOn));
   }
 
   async #startOtherOfNode(cluster: ClusterConfig): Promise<Stop> {
@@ -209,7 +217,7 @@ export class ShardProcess {
   /** Connects the meta shard to the other shards. Its Server starts the listeners afterwards. */
   async #join(engine: Engine, context: ListenContext, node?: OpenNode): Promise<JoinedShards> {
     const { tls, clients } = context;
-    const served = await this.#serve(engine, { ...commandParts(context), tls, clients }, node);
+    const served = await this.#serve(engine, { ...respServerOptions(context), tls, clients }, node);
     const { shards, reports } = served;
     reports.sendTo(context);
     context.metrics.observeShards(() => shards.report());
@@ -218,10 +226,10 @@ export class ShardProcess {
     await this.#planner.lead(engine, shards);
     const control = new ShardControl({
       shards,
-      ...(node && startKeepers(shards, node, context)),
+      ...(node && startClusterReconcilers(shards, node, context)),
       change: (change) => this.#planner.change(shards, change),
     });
-    await tell({ kind: "serving", isOn: true });
+    await sendToSupervisor({ kind: "serving", isOn: true });
     const drain = (listeners: Promise<void>) => this.#drain(served, listeners);
     const readOthers = (goesOn: () => boolean) => shards.readBack.others(goesOn);
     const readOtherRows = node === undefined ? readOthers : undefined;
@@ -239,7 +247,7 @@ export class ShardProcess {
     engine.limits.start();
     const clients = new Clients(clock, engine.users, engine.limits);
     const context = { engine, clock, log, clients, config, configNow, tls };
-    const resp = { ...commandParts(context), tls };
+    const resp = { ...respServerOptions(context), tls };
     const served = await this.#serve(engine, resp, node);
     const { resp: address } = this.#place.ports;
     const openPort = this.#ports.opener("resp");
@@ -251,9 +259,9 @@ export class ShardProcess {
     };
     const listener = address && (await listenResp({ ...resp, ...shared, ...address }));
     const cluster = node && (() => must(node.process).metaView);
-    const closeFront = await startFront({ ...context, ...served, cluster, ports: this.#ports });
+    const closeFront = await startGateway({ ...context, ...served, cluster, ports: this.#ports });
     const stopWatchingHosts = this.#startWebhooks(engine);
-    await tell({ kind: "serving", isOn: true });
+    await sendToSupervisor({ kind: "serving", isOn: true });
     return () => {
       stopWatchingHosts?.();
       ignoreReloads?.();
@@ -267,15 +275,19 @@ export class ShardProcess {
   #startWebhooks({ webhooks }: Engine): (() => void) | undefined {
     const { clock, settings } = this.#parts;
     let hosts = (settings?.config ?? this.#config).webhookHosts;
-    webhooks.start(webhookOutbound(hosts, clock));
+    webhooks.start(createWebhookSender(hosts, clock));
     return settings?.onChange(({ webhookHosts }) => {
       if (isDeepStrictEqual(webhookHosts, hosts)) return;
       hosts = webhookHosts;
-      webhooks.start(webhookOutbound(hosts, clock));
+      webhooks.start(createWebhookSender(hosts, clock));
     });
   }
 
-  async #serve(engine: Engine, resp: ShardServing["resp"], node?: OpenNode): Promise<ServedShard> {
+  async #serve(
+    engine: Engine,
+    resp: ServeShardOptions["resp"],
+    node?: OpenNode,
+  ): Promise<ServedShard> {
     const { shard: own, linksDir } = this.#place;
     const { cluster } = this.#config;
     const onFault = (err: unknown): void => this.#parts.log.error({ err }, "A link failed");
@@ -305,32 +317,32 @@ export class ShardProcess {
    * more or, in a cluster, when all processes wait for its next leader.
    */
   async #drain(served: ServedShard, listeners: Promise<unknown>): Promise<void> {
-    void tell({ kind: "serving", isOn: false });
+    void sendToSupervisor({ kind: "serving", isOn: false });
     await Promise.all([listeners, served.drain()]);
     if (this.#config.cluster !== undefined) return served.shards.leave();
     // If no drain was requested, the process is stopping because its start failed.
-    if (!this.#orders.has("drain")) return;
+    if (!this.#commands.has("drain")) return;
     await served.shards.tellEnd();
-    await tell({ kind: "drained" });
-    await this.#ordered("close").promise;
+    await sendToSupervisor({ kind: "drained" });
+    await this.#awaitedCommand("close").promise;
   }
 
   #ready(line?: ReadyLine): Promise<void> {
     this.#parts.onStarted();
-    return tell({ kind: "ready", line, shardPort: this.#shardPort });
+    return sendToSupervisor({ kind: "ready", line, shardPort: this.#shardPort });
   }
 
-  #ordered(order: Order): Expected {
-    const known = this.#orders.get(order);
+  #awaitedCommand(order: SupervisorCommand): Deferred {
+    const known = this.#commands.get(order);
     if (known !== undefined) return known;
     let resolve = (): void => {};
     const promise = new Promise<void>((own) => (resolve = own));
-    this.#orders.set(order, { promise, resolve });
+    this.#commands.set(order, { promise, resolve });
     return { promise, resolve };
   }
 }
 
-interface Expected {
+interface Deferred {
   readonly promise: Promise<void>;
   readonly resolve: () => void;
 }

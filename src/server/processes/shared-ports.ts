@@ -19,11 +19,11 @@ import { sleep, within } from "../../ports/sleep.ts";
 import type { ConnectionEnds, MetaRoute } from "../../protocols/leader-route.ts";
 import type { Acceptor, ClientSocket, OpenPort } from "../../protocols/open-port.ts";
 import { restoreClient } from "../../protocols/served-socket.ts";
-import { isShared, tell } from "./messages.ts";
-import type { ShardPlace, SharedPortName } from "./messages.ts";
+import { isSharedPort, sendToSupervisor } from "./messages.ts";
+import type { ShardProcessInfo, SharedPortName } from "./messages.ts";
 import { stopReading } from "./stop-reading.ts";
 
-const AGAIN_MS = 50;
+const RETRY_MS = 50;
 const AWAKE_MS_MAX = 2_000;
 
 interface Request {
@@ -37,19 +37,19 @@ export class SharedPorts {
    * up.
    */
   keepsClients = (): boolean => false;
-  readonly #place: Pick<ShardPlace, "linksDir" | "ports">;
+  readonly #place: Pick<ShardProcessInfo, "linksDir" | "ports">;
   readonly #clock: Clock;
   readonly #acceptors = new Map<SharedPortName, Acceptor>();
-  readonly #continued = { grpc: 0, http: 0, resp: 0, mongo: 0 };
+  readonly #proxied = { grpc: 0, http: 0, resp: 0, mongo: 0 };
 
-  constructor(place: Pick<ShardPlace, "linksDir" | "ports">, clock: Clock) {
+  constructor(place: Pick<ShardProcessInfo, "linksDir" | "ports">, clock: Clock) {
     this.#place = place;
     this.#clock = clock;
   }
 
   /** Returns the opener of a shared port, or undefined if the listener must bind its own port. */
   readonly opener = (name: string): OpenPort | undefined => {
-    if (!isShared(name) || (name === "mongo" && !this.#place.ports.mongo)) return undefined;
+    if (!isSharedPort(name) || (name === "mongo" && !this.#place.ports.mongo)) return undefined;
     const open: OpenPort = async (address, acceptor) => {
       this.#acceptors.set(name, acceptor);
       const close = async (): Promise<void> => {
@@ -57,7 +57,7 @@ export class SharedPorts {
       };
       return { ...(this.#place.ports[name] ?? address), close };
     };
-    const keep = (socket: ClientSocket): Promise<void> => this.#giveAway(name, socket);
+    const keep = (socket: ClientSocket): Promise<void> => this.#handOver(name, socket);
     return Object.assign(open, { keeper: { keeps: () => this.keepsClients(), keep } });
   };
 
@@ -67,7 +67,10 @@ export class SharedPorts {
    */
   accept(port: SharedPortName, socket: Socket | undefined, client?: SuspendedClient): void {
     const acceptor = this.#acceptors.get(port);
-    void tell({ kind: "offered", isTaken: acceptor !== undefined || socket === undefined });
+    void sendToSupervisor({
+      kind: "offered",
+      isTaken: acceptor !== undefined || socket === undefined,
+    });
     if (socket === undefined || acceptor === undefined) return void socket?.destroy();
     socket.allowHalfOpen = true;
     if (client !== undefined) restoreClient(socket, client);
@@ -99,20 +102,21 @@ export class SharedPorts {
 
   /** Returns the number of connections that this process is proxying to the meta shard. */
   continued(port: SharedPortName): number {
-    return this.#continued[port];
+    return this.#proxied[port];
   }
 
   get #path(): string {
     return `${this.#place.linksDir}/clients`;
   }
 
-  async #giveAway(port: SharedPortName, socket: ClientSocket): Promise<void> {
+  async #handOver(port: SharedPortName, socket: ClientSocket): Promise<void> {
     if (!stopReading(socket)) return void this.#proxy(port, socket).catch(() => socket.destroy());
     const state = must((socket as ClientSocket).clientState);
     const unread = (socket.read() as Buffer | null) ?? Buffer.alloc(0);
     // The last replies must be in the kernel before another process writes.
     await new Promise((resolve) => socket.write("", resolve));
-    if (!socket.destroyed) await tell({ kind: "suspended", port, state, unread }, socket);
+    if (!socket.destroyed)
+      await sendToSupervisor({ kind: "suspended", port, state, unread }, socket);
     return void socket.destroy();
   }
 
@@ -148,11 +152,11 @@ export class SharedPorts {
   async #connect(port: SharedPortName, client: ConnectionEnds): Promise<Socket> {
     const request: Request = { port, ends: serializableEndpoints(client) };
     const until = this.#clock.monotonic() + RESTART_MS_MAX;
-    for (; this.#clock.monotonic() < until; await sleep(this.#clock, AGAIN_MS)) {
+    for (; this.#clock.monotonic() < until; await sleep(this.#clock, RETRY_MS)) {
       const socket = this.#open(request);
       if ((await firstBytes(socket, 1)) === undefined) continue;
-      this.#continued[port]++;
-      return socket.once("close", () => this.#continued[port]--);
+      this.#proxied[port]++;
+      return socket.once("close", () => this.#proxied[port]--);
     }
     throw new CronosError("UNAVAILABLE", "Shard 0 is not running: see the server's log");
   }

@@ -26,14 +26,14 @@ import { privateDirectory, removeDirectory } from "../../ports/real-directories.
 import { sleep } from "../../ports/sleep.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import type { ReadyLine, ServerParts } from "../server.ts";
-import { Child } from "./child.ts";
-import type { Planned, Ready, ShardMessage, SharedPortName } from "./messages.ts";
+import { ShardChildProcess } from "./child.ts";
+import type { PlanMessage, ReadyMessage, ShardMessage, SharedPortName } from "./messages.ts";
 import type { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { serverConfig } from "../config/server-config.ts";
 import { ClientPorts } from "./client-ports.ts";
-import { sharesMongo } from "./messages.ts";
-import { SLOW_PINGS, watchChildren } from "./watch-children.ts";
+import { sharesMongoPort } from "./messages.ts";
+import { UNRESPONSIVE_AFTER_PINGS, watchChildren } from "./watch-children.ts";
 
 /** The delay before restarting a process, which doubles after each failed start. */
 const RESTART_BACKOFF = { firstMs: 100, maxMs: 30_000 };
@@ -53,16 +53,16 @@ export class Supervisor {
   readonly #parts: SupervisorParts;
   readonly #linksDir = privateDirectory();
   /** The shard processes, keyed by shard number. */
-  readonly #children = new Map<number, Child>();
-  readonly #addresses = new Map<number, Ready>();
+  readonly #children = new Map<number, ShardChildProcess>();
+  readonly #addresses = new Map<number, ReadyMessage>();
   readonly #restarts = new Map<number, Timer>();
-  readonly #ports = new ClientPorts((port) => this.#takers(port));
-  #plan: Planned | undefined;
+  readonly #ports = new ClientPorts((port) => this.#acceptingProcesses(port));
+  #plan: PlanMessage | undefined;
   /** The settings that are currently in effect. */
   #values: SettingValues;
   #state: "starting" | "ready" | "handing over" | "stopping" = "starting";
   /** The promise chain that applies plans one at a time. */
-  #following = Promise.resolve();
+  #planQueue = Promise.resolve();
   #isStarted: () => void = () => {};
 
   constructor(config: ServerConfig, parts: SupervisorParts) {
@@ -80,9 +80,9 @@ export class Supervisor {
     try {
       const found = await this.#findShards();
       const { mongo: _, ...withoutMongo } = this.#config;
-      const shared = sharesMongo(this.#config) ? this.#config : withoutMongo;
+      const shared = sharesMongoPort(this.#config) ? this.#config : withoutMongo;
       await this.#ports.listen(shared, this.#parts.probes);
-      this.#following = new Promise((resolve) => (this.#isStarted = resolve));
+      this.#planQueue = new Promise((resolve) => (this.#isStarted = resolve));
       const meta = this.#fork(META_SHARD);
       const { held, stored, isEmpty } = await meta.says("planned");
       const isNode = this.#config.cluster !== undefined;
@@ -118,7 +118,7 @@ export class Supervisor {
     const running = children.filter(({ isReady }) => isReady);
     if (this.#config.cluster !== undefined) await this.#handOver(children);
     await this.#stopAll(children, "in order");
-    await this.#following;
+    await this.#planQueue;
     const failed = running.find(({ hasClosed }) => !hasClosed);
     if (failed !== undefined) throw await failed.ended;
     // A node that lacks shards cannot be detached or backed up by itself.
@@ -131,7 +131,7 @@ export class Supervisor {
    * until another node leads it, so the ports stay open meanwhile, and the meta shard's process
    * forwards new clients.
    */
-  async #handOver(children: readonly Child[]): Promise<void> {
+  async #handOver(children: readonly ShardChildProcess[]): Promise<void> {
     this.#state = "handing over";
     for (const timer of this.#restarts.values()) timer.cancel();
     for (const child of children) {
@@ -149,7 +149,7 @@ export class Supervisor {
    */
   async #align(): Promise<void> {
     try {
-      const { alignAtStop } = await import("../detach.ts");
+      const { alignShardsAtShutdown: alignAtStop } = await import("../detach.ts");
       await alignAtStop(this.#config, this.#parts);
     } catch (error) {
       const state =
@@ -158,21 +158,21 @@ export class Supervisor {
     }
   }
 
-  async #stopAll(children: readonly Child[], how: "now" | "in order"): Promise<void> {
+  async #stopAll(children: readonly ShardChildProcess[], how: "now" | "in order"): Promise<void> {
     this.#state = "stopping";
     this.#ports.close();
     for (const timer of this.#restarts.values()) timer.cancel();
     if (how === "now") for (const child of children) child.kill();
-    await stopInOrder(children);
+    await stopGracefully(children);
   }
 
   /**
    * Returns the processes that accept clients. If none leads a shard, the meta shard forwards
    * clients.
    */
-  #takers(port: SharedPortName): Child[] {
+  #acceptingProcesses(port: SharedPortName): ShardChildProcess[] {
     const awake = [...this.#children].filter(([shard, { isReady, unanswered }]) => {
-      return isReady && unanswered < SLOW_PINGS && shard < (this.#plan?.wanted ?? 0);
+      return isReady && unanswered < UNRESPONSIVE_AFTER_PINGS && shard < (this.#plan?.wanted ?? 0);
     });
     const serving = awake.filter(([, child]) => child.heard("serving")?.isOn === true);
     // During an upgrade only the meta shard serves MongoDB, as older nodes accept no relayed
@@ -188,14 +188,14 @@ export class Supervisor {
     for (const shard of shards) if (!this.#children.has(shard)) this.#fork(shard);
   }
 
-  #fork(shard: number, failedStarts = 0): Child {
+  #fork(shard: number, failedStarts = 0): ShardChildProcess {
     const known = { ports: this.#ports.addresses, before: this.#addresses.get(shard) };
     const place = { shard, linksDir: this.#linksDir, ...known };
     const start = { place, values: this.#values, tls: this.#parts.certificate?.checked };
-    const child: Child = new Child(start, (message, socket) => {
+    const child: ShardChildProcess = new ShardChildProcess(start, (message, socket) => {
       if (message.kind === "offered") this.#ports.offered(child, message.isTaken);
       else if (message.kind === "suspended") this.#ports.takeBack(message, socket);
-      else this.#hear(shard, message);
+      else this.#onMessage(shard, message);
     });
     this.#children.set(shard, child);
     void child.ended.then(({ message }) => {
@@ -215,14 +215,14 @@ export class Supervisor {
     return child;
   }
 
-  #hear(shard: number, message: ShardMessage): void {
+  #onMessage(shard: number, message: ShardMessage): void {
     if (message.kind === "ready") {
       this.#addresses.set(shard, message);
       const about = { shard, process: this.#children.get(shard)?.pid, port: message.shardPort };
       this.#parts.log.info(about, "A shard is ready");
       this.#ports.handOut();
-    } else if (message.kind === "planned") this.#followSoon(message);
-    else if (message.kind === "surplus") this.#removeSoon(shard);
+    } else if (message.kind === "planned") this.#enqueuePlan(message);
+    else if (message.kind === "surplus") this.#enqueueRemoval(shard);
     else if (message.kind === "pong" || message.kind === "serving") this.#ports.handOut();
     else if (message.kind === "reloaded" && shard === META_SHARD) this.#reloaded(message.values);
   }
@@ -238,10 +238,10 @@ export class Supervisor {
     }
   }
 
-  #followSoon(plan: Planned): void {
+  #enqueuePlan(plan: PlanMessage): void {
     const meta = this.#children.get(META_SHARD);
     this.#plan = plan;
-    this.#following = this.#following.then(async () => {
+    this.#planQueue = this.#planQueue.then(async () => {
       // Only the newest plan may remove shards, because an outdated plan may list too few.
       const isFinal = plan.isReached && plan === this.#plan && this.#config.cluster === undefined;
       if (this.#state === "ready") this.#forkMissing(plan.held);
@@ -255,9 +255,9 @@ export class Supervisor {
     });
   }
 
-  #removeSoon(shard: number): void {
+  #enqueueRemoval(shard: number): void {
     const child = this.#children.get(shard);
-    this.#following = this.#following.then(async () => {
+    this.#planQueue = this.#planQueue.then(async () => {
       child?.order("retire");
       child?.order("drain");
       await child?.ended;
@@ -267,7 +267,7 @@ export class Supervisor {
       await this.#removeReplicas([shard]);
       // The shard may have been assigned to this node again meanwhile.
       this.#parts.clock.after(PLAN_DELAY_MS, () => {
-        this.#following = this.#following.then(() => this.#forkHeld());
+        this.#planQueue = this.#planQueue.then(() => this.#forkHeld());
       });
     });
   }
@@ -292,7 +292,7 @@ export class Supervisor {
       this.#addresses.delete(shard);
       this.#restarts.get(shard)?.cancel();
     }
-    await stopInOrder(drained.map(([, child]) => child));
+    await stopGracefully(drained.map(([, child]) => child));
     await removeDrainedShards(
       new RealDisk(),
       dataDir,
@@ -320,7 +320,7 @@ export class Supervisor {
  * Drains and then closes the processes. Processes that are not ready have no clients and are
  * killed.
  */
-async function stopInOrder(children: readonly Child[]): Promise<void> {
+async function stopGracefully(children: readonly ShardChildProcess[]): Promise<void> {
   for (const child of children) {
     if (child.isReady) child.order("drain");
     else child.kill();

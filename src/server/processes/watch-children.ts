@@ -1,9 +1,9 @@
 /** Pings the shard processes, and kills unresponsive processes. */
 import type { ServerParts } from "../server.ts";
-import type { Child } from "./child.ts";
+import type { ShardChildProcess } from "./child.ts";
 
 /** The numbers of missed pings after which a process gets no clients, is logged, and is killed. */
-export const SLOW_PINGS = 2;
+export const UNRESPONSIVE_AFTER_PINGS = 2;
 const REPORTED_PINGS = 5;
 const FATAL_PINGS = 30;
 const PING_MS = 1_000;
@@ -13,7 +13,10 @@ const PING_MS = 1_000;
  * paused.
  */
 export function watchChildren(
-  children: ReadonlyMap<number, Pick<Child, "isReady" | "unanswered" | "ping" | "kill">>,
+  children: ReadonlyMap<
+    number,
+    Pick<ShardChildProcess, "isReady" | "unanswered" | "ping" | "kill">
+  >,
   parts: Pick<ServerParts, "clock" | "log">,
 ): void {
   const { clock, log } = parts;

@@ -10,9 +10,9 @@ import { ThrottledWarnings } from "../../engine/common/rare-warnings.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { inSpan } from "../../ports/tracing.ts";
 import { tracingSettings } from "../config/tracing-settings.ts";
-import { startSdk } from "./start-sdk.ts";
+import { startTracingSdk } from "./start-sdk.ts";
 
-test("startSdk() names the node, and warns of a collector that refuses spans", async (t) => {
+test("startTracingSdk() names the node, and warns of a collector that refuses spans", async (t) => {
   let body = "";
   const collector = createServer(async (request, response) => {
     body = await text(request);
@@ -32,7 +32,7 @@ test("startSdk() names the node, and warns of a collector that refuses spans", a
   });
   const warned = new Promise<string>((warn) => {
     const warnings = new ThrottledWarnings({ clock: new SimulatedClock(), warn });
-    startSdk(must(tracingSettings(process.env)), { nodeId: "node-7", warnings });
+    startTracingSdk(must(tracingSettings(process.env)), { nodeId: "node-7", warnings });
   });
   await inSpan("a", {}, () => {});
   assert.equal(await warned, "Tracing: spans were not sent: Unauthorized");

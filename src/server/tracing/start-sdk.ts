@@ -34,11 +34,11 @@ const exporters = {
   grpc: GrpcExporter,
 } as const satisfies Record<OtlpProtocol, unknown>;
 
-export function startSdk(
+export function startTracingSdk(
   { otlp, hasConsole, ratio, isParentBased, batches }: TracingSettings,
   { nodeId, warnings }: { readonly nodeId: string; readonly warnings: ThrottledWarnings },
 ): Pick<TracerProvider, "shutdown"> {
-  tellFaults(warnings);
+  logSdkErrors(warnings);
   const spanProcessors: SpanProcessor[] = [];
   if (otlp !== undefined) {
     // After failures, several exports are in flight. Allow enough to flush a full queue at
@@ -68,7 +68,7 @@ export function startSdk(
   return provider;
 }
 
-function tellFaults(warnings: ThrottledWarnings): void {
+function logSdkErrors(warnings: ThrottledWarnings): void {
   const tell = (message: string): void => warnings.tell("sdk", `Tracing: ${message}`);
   const logger = { error: tell, warn: tell, info: tell, debug: tell, verbose: tell };
   diag.setLogger(logger, DiagLogLevel.WARN);

@@ -29,7 +29,7 @@ export async function startTracing(
   try {
     const settings = tracingSettings(process.env);
     if (settings === undefined) return undefined;
-    const { startSdk } = await import("./start-sdk.ts");
+    const { startTracingSdk: startSdk } = await import("./start-sdk.ts");
     const sdk = startSdk(settings, { nodeId, warnings });
     const { otlp, hasConsole, ratio } = settings;
     log.info({ otlp, console: hasConsole, ratio }, "Tracing is on");

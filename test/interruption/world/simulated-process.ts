@@ -17,10 +17,10 @@ import { listenerNames } from "../../../src/server/config/listen-address.ts";
 import { readSettings } from "../../../src/server/config/read-settings.ts";
 import { serverConfig } from "../../../src/server/config/server-config.ts";
 import { listenLazily } from "../../../src/server/listen-lazily.ts";
-import { commandParts, listeners } from "../../../src/server/listeners.ts";
-import { startFront } from "../../../src/server/processes/front.ts";
+import { respServerOptions, listenerStarters } from "../../../src/server/listeners.ts";
+import { startGateway } from "../../../src/server/processes/front.ts";
 import { serveShard } from "../../../src/server/processes/serve-shard.ts";
-import type { ServedShard, ShardServing } from "../../../src/server/processes/serve-shard.ts";
+import type { ServedShard, ServeShardOptions } from "../../../src/server/processes/serve-shard.ts";
 import { SharedPorts } from "../../../src/server/processes/shared-ports.ts";
 import { Server } from "../../../src/server/server.ts";
 import type {
@@ -125,13 +125,13 @@ export class SimulatedProcess {
     const eager =
       (name: "resp" | "mongo"): StartListener =>
       (address, context) => {
-        return listeners[name](address, { ...context, openPort: this.#opener(name) });
+        return listenerStarters[name](address, { ...context, openPort: this.#opener(name) });
       };
     const lazy =
       (name: "grpc" | "http"): StartListener =>
       (address, context) => {
         return listenLazily(address, this.#opener(name), (openPort) => {
-          return listeners[name](address, { ...context, openPort });
+          return listenerStarters[name](address, { ...context, openPort });
         });
       };
     const server = await Server.start(configOf(shape.protocol), {
@@ -139,7 +139,7 @@ export class SimulatedProcess {
       log: this.#log,
       isEmbedded: true,
       listeners: {
-        ...listeners,
+        ...listenerStarters,
         resp: eager("resp"),
         mongo: eager("mongo"),
         grpc: lazy("grpc"),
@@ -152,7 +152,7 @@ export class SimulatedProcess {
   }
 
   async #join(context: ListenContext): Promise<JoinedShards> {
-    const served = await this.#serve(commandParts(context));
+    const served = await this.#serve(respServerOptions(context));
     served.reports.sendTo(context);
     return {
       ...served,
@@ -169,9 +169,9 @@ export class SimulatedProcess {
     const config = configOf(protocol === "mongo" || entry === this.#shard ? protocol : "resp");
     const clients = new Clients(clock, engine.users, engine.limits);
     const context = { engine, clock, log: this.#log, clients, config, configNow: () => config };
-    const served = await this.#serve(commandParts(context));
+    const served = await this.#serve(respServerOptions(context));
     const resp = await listenResp({
-      ...commandParts({ ...context, routing: served.routing }),
+      ...respServerOptions({ ...context, routing: served.routing }),
       ...must(config.resp),
       table: commandTable,
       openPort: this.#opener("resp"),
@@ -181,14 +181,14 @@ export class SimulatedProcess {
       routeToMeta: (port: string) => ({ connect: () => this.#connectToMeta(port) }),
       isMetaAwake: async () => true,
     });
-    const closeFront = await startFront({ ...context, ...served, ports });
+    const closeFront = await startGateway({ ...context, ...served, ports });
     this.#stop = async () => {
       await this.#drain(Promise.all([resp.close(), closeFront()]));
       await engine.close();
     };
   }
 
-  async #serve(resp: ShardServing["resp"]): Promise<ServedShard> {
+  async #serve(resp: ServeShardOptions["resp"]): Promise<ServedShard> {
     const onFault = (err: unknown): void => this.#log.error({ err }, "A link failed");
     const network = this.#network;
     const links = { own: this.#shard, network, addressOf: String, onFault, isNode: true };

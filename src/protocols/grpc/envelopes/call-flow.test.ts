@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { CallFlow, MESSAGE_OVERHEAD_BYTES, WINDOW_BYTES } from "./call-flow.ts";
-import { kinds } from "./envelope.ts";
+import { CallFlowControl, MESSAGE_OVERHEAD_BYTES, FLOW_WINDOW_BYTES } from "./call-flow.ts";
+import { envelopeKinds } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
 
-const quarter = Buffer.alloc(WINDOW_BYTES / 4 - MESSAGE_OVERHEAD_BYTES);
+const quarter = Buffer.alloc(FLOW_WINDOW_BYTES / 4 - MESSAGE_OVERHEAD_BYTES);
 
 function connected() {
   const read: (number | "end")[] = [];
@@ -14,11 +14,11 @@ function connected() {
   };
   const toReceiver = ({ bytes }: Envelope) => assert.ok(receiver.receive(bytes));
   const toSender = ({ kind, number }: Envelope) => {
-    assert.equal(kind, kinds.read);
+    assert.equal(kind, envelopeKinds.read);
     queueMicrotask(() => sender.wasRead(number));
   };
-  const sender: CallFlow = new CallFlow(1, { add: toReceiver }, reader);
-  const receiver: CallFlow = new CallFlow(1, { add: toSender }, reader);
+  const sender: CallFlowControl = new CallFlowControl(1, { add: toReceiver }, reader);
+  const receiver: CallFlowControl = new CallFlowControl(1, { add: toSender }, reader);
   return { sender, receiver, read };
 }
 

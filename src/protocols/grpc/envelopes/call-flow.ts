@@ -1,29 +1,29 @@
 /**
  * Implements flow control for one call in an exchange, on both the client and the server. A sender
- * stops when WINDOW_BYTES of its messages are unread. A slowly read call therefore takes bounded
- * memory, and does not hold up the other calls of the exchange.
+ * stops when FLOW_WINDOW_BYTES of its messages are unread. A slowly read call therefore takes
+ * bounded memory, and does not hold up the other calls of the exchange.
  */
 import { Fifo } from "../../../base/fifo.ts";
-import { envelope, kinds } from "./envelope.ts";
+import { createEnvelope, envelopeKinds } from "./envelope.ts";
 import type { Outbox } from "./outbox.ts";
 
 /** The window size and the overhead counted per message are both part of the wire protocol. */
-export const WINDOW_BYTES = 1024 * 1024;
+export const FLOW_WINDOW_BYTES = 1024 * 1024;
 export const MESSAGE_OVERHEAD_BYTES = 64;
 
-export interface FlowReader {
+export interface CallMessageReader {
   onMessage(message: Buffer): void;
   /** Called when the peer has ended its side and all its messages have been read. */
   onEnd(): void;
 }
 
-export class CallFlow {
+export class CallFlowControl {
   readonly #call: number;
   readonly #outbox: Pick<Outbox, "add">;
-  readonly #reader: FlowReader;
+  readonly #reader: CallMessageReader;
   /** The number of bytes sent that the peer has not yet reported as read. */
   #unreadBytes = 0;
-  #onRoom: (() => void) | undefined;
+  #onWritable: (() => void) | undefined;
   readonly #received = new Fifo<Buffer>();
   /** The bytes received but not yet reported as read. `#readBytes` of them have been read. */
   #receivedBytes = 0;
@@ -32,7 +32,7 @@ export class CallFlow {
   #isPassing = false;
   #end: "received" | "passed" | undefined;
 
-  constructor(call: number, outbox: Pick<Outbox, "add">, reader: FlowReader) {
+  constructor(call: number, outbox: Pick<Outbox, "add">, reader: CallMessageReader) {
     this.#call = call;
     this.#outbox = outbox;
     this.#reader = reader;
@@ -47,24 +47,24 @@ export class CallFlow {
    * Sends a message, and calls `onRoom`, possibly synchronously, when the window allows another.
    */
   send(message: Buffer, onRoom: (() => void) | undefined): void {
-    this.#outbox.add(envelope(this.#call, kinds.message, { bytes: message }));
+    this.#outbox.add(createEnvelope(this.#call, envelopeKinds.message, { bytes: message }));
     this.#unreadBytes += weightOf(message);
-    this.#onRoom = onRoom;
+    this.#onWritable = onRoom;
     this.wasRead(0);
   }
 
   /** Records that the peer has read this many more bytes. */
   wasRead(bytes: number): void {
     this.#unreadBytes -= bytes;
-    const onRoom = this.#onRoom;
-    if (onRoom === undefined || this.#unreadBytes >= WINDOW_BYTES) return;
-    this.#onRoom = undefined;
+    const onRoom = this.#onWritable;
+    if (onRoom === undefined || this.#unreadBytes >= FLOW_WINDOW_BYTES) return;
+    this.#onWritable = undefined;
     onRoom();
   }
 
   /** Queues a message from the peer. Returns false if it exceeds the window or follows the end. */
   receive(message: Buffer): boolean {
-    if (this.#end !== undefined || this.#receivedBytes >= WINDOW_BYTES) return false;
+    if (this.#end !== undefined || this.#receivedBytes >= FLOW_WINDOW_BYTES) return false;
     this.#receivedBytes += weightOf(message);
     this.#received.push(message);
     this.#pass();
@@ -109,8 +109,8 @@ export class CallFlow {
     const message = this.#received.shift() as Buffer;
     this.#isWanted = false;
     this.#readBytes += weightOf(message);
-    if (this.#readBytes >= WINDOW_BYTES / 4 && this.#end === undefined) {
-      this.#outbox.add(envelope(this.#call, kinds.read, { number: this.#readBytes }));
+    if (this.#readBytes >= FLOW_WINDOW_BYTES / 4 && this.#end === undefined) {
+      this.#outbox.add(createEnvelope(this.#call, envelopeKinds.read, { number: this.#readBytes }));
       this.#receivedBytes -= this.#readBytes;
       this.#readBytes = 0;
     }

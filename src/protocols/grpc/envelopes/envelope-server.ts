@@ -1,25 +1,28 @@
 /** A gRPC server whose rpcs can also be multiplexed over one stream (see envelope.ts). */
 import { Server, ServerInterceptingCall } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServerOptions } from "@grpc/grpc-js";
-import type { LiveCalls } from "../services/live-calls.ts";
+import type { LongLivedCalls } from "../services/live-calls.ts";
 import { exchangePath } from "./envelope.ts";
-import type { Rpc } from "./run-handler.ts";
+import type { RegisteredRpc } from "./run-handler.ts";
 import { serveExchange } from "./serve-exchange.ts";
-import type { InnerCall } from "./served-call.ts";
+import type { InterceptedCall } from "./served-call.ts";
 
 export class EnvelopeServer extends Server {
-  readonly #rpcs: Map<string, Rpc>;
+  readonly #rpcs: Map<string, RegisteredRpc>;
 
-  constructor(options: ServerOptions, live: LiveCalls, token?: string) {
+  constructor(options: ServerOptions, live: LongLivedCalls, token?: string) {
     const { interceptors = [] } = options;
-    const rpcs = new Map<string, Rpc>();
+    const rpcs = new Map<string, RegisteredRpc>();
     // Interceptors apply to each call inside an exchange, but not to the exchange itself.
     const intercept: ServerInterceptor = (method, outer) => {
       if (method.path === exchangePath) {
         const parts = { rpcs, interceptors, live, token };
-        return new TakenCall(outer, () => serveExchange(outer, parts));
+        return new ExchangeCall(outer, () => serveExchange(outer, parts));
       }
-      const call = interceptors.reduce<InnerCall>((inner, each) => each(method, inner), outer);
+      const call = interceptors.reduce<InterceptedCall>(
+        (inner, each) => each(method, inner),
+        outer,
+      );
       return call instanceof ServerInterceptingCall ? call : new ServerInterceptingCall(call);
     };
     super({ ...options, interceptors: [intercept] });
@@ -35,7 +38,7 @@ export class EnvelopeServer extends Server {
     const requestStream = type === "bidi" || type === "clientStream";
     const responseStream = type === "bidi" || type === "serverStream";
     const method = { path, requestStream, responseStream, requestDeserialize, responseSerialize };
-    this.#rpcs.set(path, { ...method, handler } as unknown as Rpc);
+    this.#rpcs.set(path, { ...method, handler } as unknown as RegisteredRpc);
     return super.register(...args);
   }
 }
@@ -44,10 +47,10 @@ export class EnvelopeServer extends Server {
  * A call that never reaches the library's handler: an exchange needs no stream object, but it needs
  * the addresses of the connection, which only interceptors can see.
  */
-class TakenCall extends ServerInterceptingCall {
+class ExchangeCall extends ServerInterceptingCall {
   readonly #serve: () => void;
 
-  constructor(call: InnerCall, serve: () => void) {
+  constructor(call: InterceptedCall, serve: () => void) {
     super(call);
     this.#serve = serve;
   }

@@ -9,14 +9,14 @@ import {
   encodeEnvelopes,
   encodeMetadata,
   EnvelopeReader,
-  kinds,
+  envelopeKinds,
 } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
 
 const bytes = fc.uint8Array({ maxLength: 300 }).map((each) => Buffer.from(each));
 const anEnvelope = fc.record({
   call: fc.maxSafeNat(),
-  kind: fc.constantFrom(...Object.values(kinds)),
+  kind: fc.constantFrom(...Object.values(envelopeKinds)),
   bytes,
   number: fc.maxSafeNat(),
   metadata: fc.string().map((text) => Buffer.from(text)),
@@ -31,7 +31,7 @@ function readAll(message: Buffer): Envelope[] {
 
 test("envelopes are encoded and decoded as the proto file defines", () => {
   const codec = messageDefinition("Envelopes");
-  const names = Object.keys(kinds).map((name) => name.toUpperCase());
+  const names = Object.keys(envelopeKinds).map((name) => name.toUpperCase());
   const property = fc.property(fc.array(anEnvelope), (made) => {
     const all = made.map((each) => ({ ...each }));
     const envelopes = all.map((each) => {

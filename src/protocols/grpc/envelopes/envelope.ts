@@ -15,7 +15,7 @@ export const exchangePath = "/cronos_db.EnvelopeService/Exchange";
 export const requestBytesMax = 64 * 1024 * 1024;
 
 /** The values of Envelope.Kind. The proto file documents `bytes` and `number` for each kind. */
-export const kinds = {
+export const envelopeKinds = {
   open: 1,
   message: 2,
   end: 3,
@@ -48,13 +48,13 @@ const numberTag = 4 << 3;
 const metadataTag = (5 << 3) | 2;
 
 /** Creates an envelope with all fields set, so that all envelopes have the same object shape. */
-export function envelope(call: number, kind: number, more: Partial<Envelope> = {}): Envelope {
+export function createEnvelope(call: number, kind: number, more: Partial<Envelope> = {}): Envelope {
   const { bytes = noBytes, number = 0, metadata = noBytes } = more;
   return { call, kind, bytes, number, metadata };
 }
 
 /** Returns the encoded size of an envelope, including its tag and length. */
-export function sizeOf(each: Envelope): number {
+export function envelopeSize(each: Envelope): number {
   const size = fieldsSize(each);
   return 1 + varintSize(size) + size;
 }
@@ -70,7 +70,7 @@ function bytesSize({ length }: Buffer): number {
 
 export function encodeEnvelopes(envelopes: readonly Envelope[]): Buffer {
   let size = 0;
-  for (const each of envelopes) size += sizeOf(each);
+  for (const each of envelopes) size += envelopeSize(each);
   const out = Buffer.allocUnsafe(size);
   let at = 0;
   const putNumber = (tag: number, value: number): void => {
@@ -123,7 +123,7 @@ export class EnvelopeReader {
     for (let tag = reader.tag(); tag !== 0; tag = reader.tag()) {
       if (tag === callTag) found.call = reader.varint();
       else if (tag === kindTag) found.kind = reader.varint();
-      else if (tag === bytesTag) found.bytes = this.#own(reader.view());
+      else if (tag === bytesTag) found.bytes = this.#copyIfSmall(reader.view());
       else if (tag === numberTag) found.number = reader.varint();
       else if (tag === metadataTag) found.metadata = Buffer.from(reader.view());
       else reader.skip(tag);
@@ -135,7 +135,7 @@ export class EnvelopeReader {
    * Copies a small slice of a large message, so that a retained payload does not pin the whole
    * message.
    */
-  #own(view: Uint8Array): Buffer {
+  #copyIfSmall(view: Uint8Array): Buffer {
     const isSmallPart = this.#message.length > Buffer.poolSize + 2 * view.length;
     return isSmallPart ? Buffer.from(view) : (view as Buffer);
   }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { setImmediate as turn } from "node:timers/promises";
-import { envelope, kinds, sizeOf } from "./envelope.ts";
+import { createEnvelope, envelopeKinds, envelopeSize } from "./envelope.ts";
 import { Outbox } from "./outbox.ts";
 
 function newOutbox() {
@@ -13,7 +13,7 @@ function newOutbox() {
   return { outbox, writes, lengths: () => writes.map(({ length }) => length) };
 }
 
-const small = envelope(1, kinds.end);
+const small = createEnvelope(1, envelopeKinds.end);
 
 test("envelopes added in one tick, or during a write, share a message", async () => {
   const { outbox, writes, lengths } = newOutbox();
@@ -25,9 +25,9 @@ test("envelopes added in one tick, or during a write, share a message", async ()
     outbox.add(small);
     await turn();
   }
-  assert.deepEqual([lengths(), outbox.bytes], [[2 * sizeOf(small)], 3 * sizeOf(small)]);
+  assert.deepEqual([lengths(), outbox.bytes], [[2 * envelopeSize(small)], 3 * envelopeSize(small)]);
   writes[0]?.sent();
-  assert.deepEqual(lengths(), [2 * sizeOf(small), 3 * sizeOf(small)]);
+  assert.deepEqual(lengths(), [2 * envelopeSize(small), 3 * envelopeSize(small)]);
   assert.equal(outbox.isEmpty, false);
   writes[1]?.sent();
   assert.equal(outbox.isEmpty, true);
@@ -35,9 +35,9 @@ test("envelopes added in one tick, or during a write, share a message", async ()
 
 test("a large envelope has a message of its own", async () => {
   const { outbox, writes, lengths } = newOutbox();
-  const large = envelope(1, kinds.message, { bytes: Buffer.alloc(300_000) });
+  const large = createEnvelope(1, envelopeKinds.message, { bytes: Buffer.alloc(300_000) });
   for (const each of [small, large, small]) outbox.add(each);
   await turn();
   for (const { sent } of writes) sent();
-  assert.deepEqual(lengths(), [small, large, small].map(sizeOf));
+  assert.deepEqual(lengths(), [small, large, small].map(envelopeSize));
 });

@@ -5,7 +5,7 @@
  */
 import { Fifo } from "../../../base/fifo.ts";
 import { afterPromises } from "../../../ports/machine-time.ts";
-import { encodeEnvelopes, sizeOf } from "./envelope.ts";
+import { encodeEnvelopes, envelopeSize } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
 
 /** The maximum message size. Only a message with a single envelope may exceed it. */
@@ -39,7 +39,7 @@ export class Outbox {
 
   add(envelope: Envelope): void {
     this.#waiting.push(envelope);
-    this.#bytes += sizeOf(envelope);
+    this.#bytes += envelopeSize(envelope);
     if (this.#isBusy) return;
     this.#isBusy = true;
     afterPromises(this.#send);
@@ -49,8 +49,8 @@ export class Outbox {
     const envelopes: Envelope[] = [];
     let size = 0;
     for (let next = this.#waiting.peek(); next !== undefined; next = this.#waiting.peek()) {
-      if (size > 0 && size + sizeOf(next) > MESSAGE_BYTES_MAX) break;
-      size += sizeOf(next);
+      if (size > 0 && size + envelopeSize(next) > MESSAGE_BYTES_MAX) break;
+      size += envelopeSize(next);
       envelopes.push(next);
       this.#waiting.shift();
     }

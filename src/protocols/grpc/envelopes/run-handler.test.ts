@@ -4,14 +4,14 @@ import { setImmediate as turn } from "node:timers/promises";
 import { Metadata, status } from "@grpc/grpc-js";
 import { must } from "../../../base/assert.ts";
 import { runHandler } from "./run-handler.ts";
-import type { Rpc } from "./run-handler.ts";
-import type { InnerCall } from "./served-call.ts";
+import type { RegisteredRpc } from "./run-handler.ts";
+import type { InterceptedCall } from "./served-call.ts";
 
 /** Runs a handler for one request; `sent` has its messages and its status. */
-function run(responseStream: boolean, handler: Rpc["handler"]) {
+function run(responseStream: boolean, handler: RegisteredRpc["handler"]) {
   const sent: unknown[] = [];
-  const started: Parameters<InnerCall["start"]>[0][] = [];
-  const call: Partial<InnerCall> = {
+  const started: Parameters<InterceptedCall["start"]>[0][] = [];
+  const call: Partial<InterceptedCall> = {
     start: (given) => void started.push(given),
     startRead: () => {},
     sendMessage: (message, done) => {
@@ -20,7 +20,10 @@ function run(responseStream: boolean, handler: Rpc["handler"]) {
     },
     sendStatus: ({ code, details }) => sent.push(`${status[code]}: ${details}`),
   };
-  runHandler(call as InnerCall, { requestStream: false, responseStream, handler } as Rpc);
+  runHandler(
+    call as InterceptedCall,
+    { requestStream: false, responseStream, handler } as RegisteredRpc,
+  );
   const listener = must(started[0]);
   listener.onReceiveMetadata(new Metadata());
   listener.onReceiveMessage("request");

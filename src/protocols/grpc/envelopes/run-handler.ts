@@ -7,17 +7,17 @@ import { EventEmitter } from "node:events";
 import { Duplex } from "node:stream";
 import { status } from "@grpc/grpc-js";
 import type { Metadata } from "@grpc/grpc-js";
-import type { AnyMethod, InnerCall, SentStatus } from "./served-call.ts";
+import type { AnyMethodDefinition, InterceptedCall, SentStatus } from "./served-call.ts";
 
 type Respond = (failure: Partial<SentStatus> | null, answer?: unknown) => void;
 
-export interface Rpc extends AnyMethod {
+export interface RegisteredRpc extends AnyMethodDefinition {
   readonly handler: (call: UnaryCall | StreamCall, respond: Respond) => void;
 }
 
 const ok: SentStatus = { code: status.OK, details: "OK" };
 
-export function runHandler(call: InnerCall, rpc: Rpc): void {
+export function runHandler(call: InterceptedCall, rpc: RegisteredRpc): void {
   const run = new HandlerRun(call, rpc);
   call.start(run);
 }
@@ -26,13 +26,13 @@ export function runHandler(call: InnerCall, rpc: Rpc): void {
  * Connects a call to its handler. A single-request handler starts when the client has half-closed.
  */
 class HandlerRun {
-  readonly #call: InnerCall;
-  readonly #rpc: Rpc;
+  readonly #call: InterceptedCall;
+  readonly #rpc: RegisteredRpc;
   #metadata: Metadata | undefined;
   readonly #requests: unknown[] = [];
   #given: UnaryCall | StreamCall | undefined;
 
-  constructor(call: InnerCall, rpc: Rpc) {
+  constructor(call: InterceptedCall, rpc: RegisteredRpc) {
     this.#call = call;
     this.#rpc = rpc;
   }
@@ -92,9 +92,9 @@ class UnaryCall extends EventEmitter {
   readonly metadata: Metadata;
   readonly request: unknown;
   cancelled = false;
-  readonly #call: InnerCall;
+  readonly #call: InterceptedCall;
 
-  constructor(call: InnerCall, metadata: Metadata, request: unknown) {
+  constructor(call: InterceptedCall, metadata: Metadata, request: unknown) {
     super();
     this.#call = call;
     this.metadata = metadata;
@@ -114,10 +114,10 @@ class StreamCall extends Duplex {
   readonly metadata: Metadata;
   readonly request: unknown;
   cancelled = false;
-  readonly #call: InnerCall;
+  readonly #call: InterceptedCall;
   #status = ok;
 
-  constructor(call: InnerCall, metadata: Metadata, request: unknown) {
+  constructor(call: InterceptedCall, metadata: Metadata, request: unknown) {
     super({ objectMode: true });
     this.#call = call;
     this.metadata = metadata;

@@ -6,7 +6,7 @@ import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
 import { messageDefinition } from "../messages/proto-file.ts";
-import { WINDOW_BYTES } from "./call-flow.ts";
+import { FLOW_WINDOW_BYTES } from "./call-flow.ts";
 
 const publish = "EventService/Publish";
 
@@ -67,7 +67,7 @@ test("a call that sends beyond its window is ended", async (t) => {
   const exchange = openExchange(t, (await serveDatabase(t)).address);
   const request = { operation: "begin".padEnd(1000) };
   const bytes = messageDefinition("DataRequest").serialize(request);
-  const length = (2 * WINDOW_BYTES) / 1000;
+  const length = (2 * FLOW_WINDOW_BYTES) / 1000;
   const messages = Array.from({ length }, () => ({ call: 1, kind: "MESSAGE", bytes }));
   exchange.send(opening(1, "DataService/Transact"), ...messages);
   assert.match(String((await exchange.next(1, "STATUS")).bytes), /beyond the window/);

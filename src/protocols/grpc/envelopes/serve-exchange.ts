@@ -9,70 +9,70 @@
 import { Metadata, status } from "@grpc/grpc-js";
 import type { ServerInterceptor } from "@grpc/grpc-js";
 import { nextTurn } from "../../../ports/machine-time.ts";
-import { processMetadata } from "../messages/direct-calls.ts";
-import { statusOf } from "../messages/grpc-status.ts";
-import type { LiveCalls } from "../services/live-calls.ts";
-import { decodeMetadata, envelope, EnvelopeReader, kinds } from "./envelope.ts";
+import { processTokenHeader } from "../messages/direct-calls.ts";
+import { toGrpcStatus } from "../messages/grpc-status.ts";
+import type { LongLivedCalls } from "../services/live-calls.ts";
+import { decodeMetadata, createEnvelope, EnvelopeReader, envelopeKinds } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
 import { Outbox } from "./outbox.ts";
 import { runHandler } from "./run-handler.ts";
-import type { Rpc } from "./run-handler.ts";
-import { ServedCall, statusEnvelope } from "./served-call.ts";
-import type { Carrier, InnerCall, SentStatus } from "./served-call.ts";
+import type { RegisteredRpc } from "./run-handler.ts";
+import { EnvelopedServerCall, statusEnvelope } from "./served-call.ts";
+import type { ParentExchange, InterceptedCall, SentStatus } from "./served-call.ts";
 
 /** The number of calls in progress at which the server stops reading envelopes. */
-export const CALLS_MAX = 100_000;
+export const EXCHANGE_CALLS_MAX = 100_000;
 /** The size of unsent responses at which the server stops reading envelopes. */
 const OUTBOX_BYTES_MAX = 4 * 1024 * 1024;
 /** The number of envelopes to read before yielding to the event loop. */
-const ENVELOPES_PER_TURN = 3_000;
+const ENVELOPES_PER_TICK = 3_000;
 
 export interface ExchangeOptions {
   /** The available rpcs, keyed by path. */
-  readonly rpcs: ReadonlyMap<string, Rpc>;
+  readonly rpcs: ReadonlyMap<string, RegisteredRpc>;
   readonly interceptors: readonly ServerInterceptor[];
-  readonly live: LiveCalls;
-  /** The token of this process on a sharded server, sent as the `processMetadata` header. */
+  readonly live: LongLivedCalls;
+  /** The token of this process on a sharded server, sent as the `processTokenHeader` header. */
   readonly token?: string | undefined;
 }
 
 /** Serves an exchange. `outer` is the Exchange call itself, with its messages as raw bytes. */
-export function serveExchange(outer: InnerCall, options: ExchangeOptions): void {
+export function serveExchange(outer: InterceptedCall, options: ExchangeOptions): void {
   outer.start(new Exchange(outer, options));
 }
 
-class Exchange implements Carrier {
-  readonly outer: InnerCall;
+class Exchange implements ParentExchange {
+  readonly outer: InterceptedCall;
   readonly outbox: Outbox;
   readonly peer: string;
   readonly #options: ExchangeOptions;
-  readonly #calls = new Map<number, ServedCall>();
+  readonly #calls = new Map<number, EnvelopedServerCall>();
   readonly #forget: () => void;
   /** The message that is being read. */
   #reader: EnvelopeReader | undefined;
   /** Whether reading is paused by backpressure. */
-  #isHeld = false;
+  #isPaused = false;
   #state: "open" | "closing" | "ended";
 
-  constructor(outer: InnerCall, options: ExchangeOptions) {
+  constructor(outer: InterceptedCall, options: ExchangeOptions) {
     this.outer = outer;
     this.peer = outer.getPeer();
     this.#options = options;
     this.outbox = new Outbox({
       write: (message, sent) => outer.sendMessage(message, sent),
-      onEmpty: () => this.#goOn(),
+      onEmpty: () => this.#endOrResume(),
     });
     this.#state = options.live.draining ? "closing" : "open";
     this.#forget = options.live.add(() => {
       this.#state = "closing";
-      this.outbox.add(envelope(0, kinds.refused));
+      this.outbox.add(createEnvelope(0, envelopeKinds.refused));
     });
   }
 
   onReceiveMetadata(): void {
     const headers = new Metadata();
     const { token } = this.#options;
-    if (token !== undefined) headers.set(processMetadata, token);
+    if (token !== undefined) headers.set(processTokenHeader, token);
     this.outer.sendMetadata(headers);
     this.outer.startRead();
   }
@@ -84,7 +84,7 @@ class Exchange implements Carrier {
 
   onReceiveHalfClose(): void {
     if (this.#state === "open") this.#state = "closing";
-    this.#goOn();
+    this.#endOrResume();
   }
 
   onCancel(): void {
@@ -95,38 +95,38 @@ class Exchange implements Carrier {
 
   onEnded(call: number): void {
     this.#calls.delete(call);
-    this.#goOn();
+    this.#endOrResume();
   }
 
   get #isFull(): boolean {
-    return this.#calls.size >= CALLS_MAX || this.outbox.bytes >= OUTBOX_BYTES_MAX;
+    return this.#calls.size >= EXCHANGE_CALLS_MAX || this.outbox.bytes >= OUTBOX_BYTES_MAX;
   }
 
-  #goOn(): void {
+  #endOrResume(): void {
     if (this.#state === "closing" && this.#calls.size === 0 && this.outbox.isEmpty) {
       this.#end({ code: status.OK, details: "OK" });
-    } else if (this.#isHeld && !this.#isFull) {
-      this.#isHeld = false;
+    } else if (this.#isPaused && !this.#isFull) {
+      this.#isPaused = false;
       nextTurn(() => this.#read());
     }
   }
 
   #read(): void {
-    for (let count = 0; count < ENVELOPES_PER_TURN; count++) {
+    for (let count = 0; count < ENVELOPES_PER_TICK; count++) {
       if (this.#state === "ended") return;
-      if (this.#isFull) return void (this.#isHeld = true);
+      if (this.#isFull) return void (this.#isPaused = true);
       let next: Envelope | undefined;
       try {
         next = this.#reader?.next();
       } catch (error) {
-        return this.#end(statusOf(error));
+        return this.#end(toGrpcStatus(error));
       }
       if (next === undefined) {
         this.#reader = undefined;
         return this.outer.startRead();
       }
       // Envelopes of unknown calls are ignored: the call may have ended while they were in flight.
-      if (next.kind === kinds.open) this.#open(next);
+      if (next.kind === envelopeKinds.open) this.#open(next);
       else this.#calls.get(next.call)?.receive(next);
     }
     return nextTurn(() => this.#read());
@@ -137,7 +137,7 @@ class Exchange implements Carrier {
       const details = `A new call needs a number above 0 that is not in use, not ${id}`;
       return this.#end({ code: status.INVALID_ARGUMENT, details });
     }
-    if (this.#state !== "open") return this.outbox.add(envelope(id, kinds.refused));
+    if (this.#state !== "open") return this.outbox.add(createEnvelope(id, envelopeKinds.refused));
     const path = bytes.toString("latin1", 0, 256);
     const method = this.#options.rpcs.get(path);
     if (method === undefined) {
@@ -148,11 +148,11 @@ class Exchange implements Carrier {
     try {
       metadata = decodeMetadata(lines);
     } catch (error) {
-      return this.outbox.add(statusEnvelope(id, statusOf(error)));
+      return this.outbox.add(statusEnvelope(id, toGrpcStatus(error)));
     }
-    const served = new ServedCall(id, this, { method, metadata });
+    const served = new EnvelopedServerCall(id, this, { method, metadata });
     this.#calls.set(id, served);
-    let call: InnerCall = served;
+    let call: InterceptedCall = served;
     for (const intercept of this.#options.interceptors) call = intercept(method, call);
     return runHandler(call, method);
   }

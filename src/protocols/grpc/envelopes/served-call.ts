@@ -5,37 +5,41 @@
 import { status } from "@grpc/grpc-js";
 import type { Metadata, ServerInterceptor, ServerMethodDefinition } from "@grpc/grpc-js";
 import { afterPromises } from "../../../ports/machine-time.ts";
-import { CallFlow } from "./call-flow.ts";
-import { encodeMetadata, envelope, kinds, noBytes } from "./envelope.ts";
+import { CallFlowControl } from "./call-flow.ts";
+import { encodeMetadata, createEnvelope, envelopeKinds, noBytes } from "./envelope.ts";
 import type { Envelope } from "./envelope.ts";
 import type { Outbox } from "./outbox.ts";
 
 /** The call interface that interceptors take and return. */
-export type InnerCall = Parameters<ServerInterceptor>[1];
-export type SentStatus = Parameters<InnerCall["sendStatus"]>[0];
-export type AnyMethod = ServerMethodDefinition<unknown, unknown>;
-type Listener = Parameters<InnerCall["start"]>[0];
+export type InterceptedCall = Parameters<ServerInterceptor>[1];
+export type SentStatus = Parameters<InterceptedCall["sendStatus"]>[0];
+export type AnyMethodDefinition = ServerMethodDefinition<unknown, unknown>;
+type Listener = Parameters<InterceptedCall["start"]>[0];
 
 /** The exchange that a call belongs to. */
-export interface Carrier {
+export interface ParentExchange {
   readonly outbox: Pick<Outbox, "add">;
   /** The underlying gRPC call of the exchange, which provides the connection's details. */
-  readonly outer: InnerCall;
+  readonly outer: InterceptedCall;
   readonly peer: string;
   onEnded(call: number): void;
 }
 
 export function statusEnvelope(call: number, { code, details, metadata }: SentStatus): Envelope {
   const bytes = code === status.OK ? noBytes : Buffer.from(details);
-  return envelope(call, kinds.status, { number: code, bytes, metadata: encodeMetadata(metadata) });
+  return createEnvelope(call, envelopeKinds.status, {
+    number: code,
+    bytes,
+    metadata: encodeMetadata(metadata),
+  });
 }
 
-export class ServedCall implements InnerCall {
+export class EnvelopedServerCall implements InterceptedCall {
   readonly #id: number;
-  readonly #carrier: Carrier;
-  readonly #method: AnyMethod;
+  readonly #carrier: ParentExchange;
+  readonly #method: AnyMethodDefinition;
   readonly #metadata: Metadata;
-  readonly #flow: CallFlow;
+  readonly #flow: CallFlowControl;
   #listener: Listener | undefined;
   /** Whether the client has half-closed the call and the listener has not been notified yet. */
   #isEndDue = false;
@@ -44,22 +48,22 @@ export class ServedCall implements InnerCall {
 
   constructor(
     id: number,
-    carrier: Carrier,
-    opened: { readonly method: AnyMethod; readonly metadata: Metadata },
+    carrier: ParentExchange,
+    opened: { readonly method: AnyMethodDefinition; readonly metadata: Metadata },
   ) {
     this.#id = id;
     this.#carrier = carrier;
     this.#method = opened.method;
     this.#metadata = opened.metadata;
-    this.#flow = new CallFlow(id, carrier.outbox, this);
+    this.#flow = new CallFlowControl(id, carrier.outbox, this);
   }
 
   /** Handles an envelope from the client. Unknown kinds, from a later release, are ignored. */
   receive({ kind, bytes, number }: Envelope): void {
-    if (kind === kinds.end) this.#flow.receiveEnd();
-    else if (kind === kinds.read) this.#flow.wasRead(number);
-    else if (kind === kinds.cancel) this.cancel();
-    else if (kind === kinds.message && !this.#flow.receive(bytes)) {
+    if (kind === envelopeKinds.end) this.#flow.receiveEnd();
+    else if (kind === envelopeKinds.read) this.#flow.wasRead(number);
+    else if (kind === envelopeKinds.cancel) this.cancel();
+    else if (kind === envelopeKinds.message && !this.#flow.receive(bytes)) {
       const details = "A message was sent beyond the window of the call, or after its end";
       this.sendStatus({ code: status.INVALID_ARGUMENT, details });
     }
@@ -110,7 +114,7 @@ export class ServedCall implements InnerCall {
     this.#hasSentHeaders = true;
     const lines = encodeMetadata(metadata);
     if (lines.length === 0 && !this.#method.responseStream) return;
-    this.#carrier.outbox.add(envelope(this.#id, kinds.headers, { metadata: lines }));
+    this.#carrier.outbox.add(createEnvelope(this.#id, envelopeKinds.headers, { metadata: lines }));
   }
 
   sendMessage(message: unknown, onRoom: () => void): void {
@@ -135,7 +139,7 @@ export class ServedCall implements InnerCall {
     return this.#carrier.peer;
   }
 
-  getDeadline(): ReturnType<InnerCall["getDeadline"]> {
+  getDeadline(): ReturnType<InterceptedCall["getDeadline"]> {
     return this.#carrier.outer.getDeadline();
   }
 
@@ -143,15 +147,15 @@ export class ServedCall implements InnerCall {
     return this.#carrier.outer.getHost();
   }
 
-  getAuthContext(): ReturnType<InnerCall["getAuthContext"]> {
+  getAuthContext(): ReturnType<InterceptedCall["getAuthContext"]> {
     return this.#carrier.outer.getAuthContext();
   }
 
-  getConnectionInfo(): ReturnType<InnerCall["getConnectionInfo"]> {
+  getConnectionInfo(): ReturnType<InterceptedCall["getConnectionInfo"]> {
     return this.#carrier.outer.getConnectionInfo();
   }
 
-  getMetricsRecorder(): ReturnType<InnerCall["getMetricsRecorder"]> {
+  getMetricsRecorder(): ReturnType<InterceptedCall["getMetricsRecorder"]> {
     return this.#carrier.outer.getMetricsRecorder();
   }
 }

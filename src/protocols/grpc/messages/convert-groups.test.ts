@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { GroupLimits } from "../../../engine/events/events-api.ts";
-import { groupInfo, groupMessage } from "./convert-groups.ts";
+import { groupInfoFromMessage, groupMessage } from "./convert-groups.ts";
 import type { ConsumerGroupMetadataMessage } from "./messages.ts";
 import { messageDefinition } from "./proto-file.ts";
 
@@ -13,7 +13,7 @@ const limits: readonly GroupLimits[] = [
   { perKey: { tag: "t", rate: { events: 1, perMs: 1 } } },
 ];
 
-test("groupInfo undoes groupMessage", () => {
+test("groupInfoFromMessage undoes groupMessage", () => {
   const definition = messageDefinition("ConsumerGroupMetadata");
   for (const limit of limits) {
     const info = {
@@ -34,6 +34,6 @@ test("groupInfo undoes groupMessage", () => {
       limits: limit,
     };
     const message = definition.deserialize(definition.serialize(groupMessage(info)));
-    assert.deepEqual(groupInfo(message as ConsumerGroupMetadataMessage), info);
+    assert.deepEqual(groupInfoFromMessage(message as ConsumerGroupMetadataMessage), info);
   }
 });

@@ -22,7 +22,7 @@ export function groupMessage(info: GroupInfo): ConsumerGroupMetadataMessage {
   };
 }
 
-export function groupInfo(message: ConsumerGroupMetadataMessage): GroupInfo {
+export function groupInfoFromMessage(message: ConsumerGroupMetadataMessage): GroupInfo {
   return {
     group: message.group_id,
     topic: message.topic,
@@ -31,7 +31,7 @@ export function groupInfo(message: ConsumerGroupMetadataMessage): GroupInfo {
     memberOffsets: new Map(Object.entries(message.member_offsets)),
     lastRebalanceAt: message.last_rebalance_ts,
     paused: message.paused,
-    limits: groupLimits(message.limits),
+    limits: groupLimitsFromMessage(message.limits),
     lag: byPartition(message.lag),
   };
 }
@@ -48,7 +48,7 @@ export function groupLimitsMessage(limits: GroupLimits): GroupLimitsMessage {
 }
 
 /** Decodes a group's limits. A field that is 0, empty or unset means no limit. */
-export function groupLimits(message: GroupLimitsMessage | null): GroupLimits {
+export function groupLimitsFromMessage(message: GroupLimitsMessage | null): GroupLimits {
   if (message === null) return {};
   const { all, per_key: perKey, tag, ordered, on_dead: onDead } = message;
   if (perKey === null && tag === "" && !ordered && onDead === "") return limitsOf(all);

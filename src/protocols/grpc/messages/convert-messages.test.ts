@@ -3,19 +3,19 @@ import { test } from "node:test";
 import {
   configureTopicRequest,
   createScheduleRequest,
-  deadLetter,
+  deadLetterFromMessage,
   deadLetterMessage,
   eventMessage,
-  partitionInfo,
+  partitionInfoFromMessage,
   partitionMessage,
-  scheduleInput,
+  scheduleInputFromRequest,
   scheduleMessage,
-  scheduleOf,
-  storedEvent,
-  topicInfo,
+  scheduleFromMessage,
+  eventFromMessage,
+  topicInfoFromMessage,
   topicMessage,
-  topicSettings,
-  whenSet,
+  topicSettingsFromRequest,
+  fieldIfSet,
 } from "./convert-messages.ts";
 import type {
   ConfigureTopicRequest,
@@ -45,14 +45,17 @@ const event = {
   offset: Number.MAX_SAFE_INTEGER,
 };
 
-test("storedEvent undoes eventMessage, deadLetter undoes deadLetterMessage", () => {
-  assert.deepEqual(storedEvent(overTheWire<EventMessage>("Event", eventMessage(event))), event);
+test("eventFromMessage undoes eventMessage, deadLetterFromMessage undoes deadLetterMessage", () => {
+  assert.deepEqual(
+    eventFromMessage(overTheWire<EventMessage>("Event", eventMessage(event))),
+    event,
+  );
   const letter = { ...event, group: "g", attempts: 3, lastError: "boom", deadAt: 9 };
   const message = overTheWire<DeadLetterMessage>("DeadLetter", deadLetterMessage(letter));
-  assert.deepEqual(deadLetter(message), letter);
+  assert.deepEqual(deadLetterFromMessage(message), letter);
 });
 
-test("partitionInfo undoes partitionMessage", () => {
+test("partitionInfoFromMessage undoes partitionMessage", () => {
   const info = {
     topic: "t",
     partition: 2,
@@ -62,7 +65,7 @@ test("partitionInfo undoes partitionMessage", () => {
     bytes: 5,
   };
   const message = overTheWire<PartitionInfoMessage>("PartitionInfo", partitionMessage(info));
-  assert.deepEqual(partitionInfo(message), info);
+  assert.deepEqual(partitionInfoFromMessage(message), info);
 });
 
 const settings = {
@@ -75,17 +78,20 @@ const settings = {
   retryBackoffMs: 5,
 };
 
-test("topicInfo undoes topicMessage", () => {
+test("topicInfoFromMessage undoes topicMessage", () => {
   const info = { ...settings, topic: "t", createdAt: 9, paused: true, pending: 10 };
-  assert.deepEqual(topicInfo(overTheWire<TopicInfoMessage>("TopicInfo", topicMessage(info))), info);
+  assert.deepEqual(
+    topicInfoFromMessage(overTheWire<TopicInfoMessage>("TopicInfo", topicMessage(info))),
+    info,
+  );
 });
 
-test("topicSettings undoes configureTopicRequest: 0 is a value, absent is not", () => {
+test("topicSettingsFromRequest undoes configureTopicRequest: 0 is a value, absent is not", () => {
   for (const some of [settings, { retentionMs: 0 }, {}]) {
     const request = configureTopicRequest("t", some);
     const sent = overTheWire<ConfigureTopicRequest>("ConfigureTopicRequest", request);
     assert.equal(sent.topic, "t");
-    assert.deepEqual(topicSettings(sent), some);
+    assert.deepEqual(topicSettingsFromRequest(sent), some);
   }
 });
 
@@ -99,28 +105,28 @@ const whole = {
   missed: "fire-all" as const,
 };
 
-test("scheduleInput undoes createScheduleRequest", () => {
+test("scheduleInputFromRequest undoes createScheduleRequest", () => {
   for (const some of [input, whole]) {
     const request = createScheduleRequest(some);
     const sent = overTheWire<CreateScheduleRequest>("CreateScheduleRequest", request);
-    assert.deepEqual(scheduleInput(sent), some);
+    assert.deepEqual(scheduleInputFromRequest(sent), some);
   }
 });
 
-test("scheduleOf undoes scheduleMessage", () => {
+test("scheduleFromMessage undoes scheduleMessage", () => {
   const state = { paused: true, runs: 4 };
   const bare = { ...input, ...state, timeZone: "UTC", jitterMs: 0, missed: "skip" as const };
   for (const some of [bare, { ...whole, ...state, nextAt: 7 }]) {
     assert.deepEqual(
-      scheduleOf(overTheWire<ScheduleMessage>("Schedule", scheduleMessage(some))),
+      scheduleFromMessage(overTheWire<ScheduleMessage>("Schedule", scheduleMessage(some))),
       some,
     );
   }
 });
 
-test("whenSet omits values that mean unset", () => {
-  assert.deepEqual(whenSet("a", 0), {});
-  assert.deepEqual(whenSet("a", ""), {});
-  assert.deepEqual(whenSet("a", undefined), {});
-  assert.deepEqual(whenSet("a", -1), { a: -1 });
+test("fieldIfSet omits values that mean unset", () => {
+  assert.deepEqual(fieldIfSet("a", 0), {});
+  assert.deepEqual(fieldIfSet("a", ""), {});
+  assert.deepEqual(fieldIfSet("a", undefined), {});
+  assert.deepEqual(fieldIfSet("a", -1), { a: -1 });
 });

@@ -28,7 +28,7 @@ import type {
 } from "./messages.ts";
 
 /** Returns `{ [name]: value }`, or `{}` if the value is undefined, 0 or "". */
-export function whenSet<Name extends string, Value>(
+export function fieldIfSet<Name extends string, Value>(
   name: Name,
   value: Value | undefined,
 ): { readonly [Key in Name]?: Value } {
@@ -39,7 +39,7 @@ export function whenSet<Name extends string, Value>(
 /** The number of events in each state, as reported by Cancel and Reschedule. */
 type ChangedCounts = Omit<CancelResponse, "cancelled_count">;
 
-export function changedCounts(events: ChangedEvents): ChangedCounts {
+export function changedEventsToCounts(events: ChangedEvents): ChangedCounts {
   return {
     pending_count: events.pending,
     ready_count: events.ready,
@@ -50,7 +50,7 @@ export function changedCounts(events: ChangedEvents): ChangedCounts {
   };
 }
 
-export function changedEvents(changed: number, counts: ChangedCounts): ChangedEvents {
+export function changedEventsFromCounts(changed: number, counts: ChangedCounts): ChangedEvents {
   return {
     changed,
     pending: counts.pending_count,
@@ -79,7 +79,7 @@ export function eventMessage(event: StoredEvent): EventMessage {
 }
 
 /** Decodes a required event field. Throws INTERNAL if it is missing. */
-export function storedEvent(message: EventMessage | null): StoredEvent {
+export function eventFromMessage(message: EventMessage | null): StoredEvent {
   if (message === null) throw new CronosError("INTERNAL", "The server sent no event");
   return {
     topic: message.topic,
@@ -90,7 +90,7 @@ export function storedEvent(message: EventMessage | null): StoredEvent {
     createdAt: message.created_ts,
     partition: message.partition_id,
     offset: message.offset,
-    ...whenSet("priority", message.priority),
+    ...fieldIfSet("priority", message.priority),
   };
 }
 
@@ -105,9 +105,9 @@ export function deadLetterMessage(letter: DeadLetter): DeadLetterMessage {
   };
 }
 
-export function deadLetter(message: DeadLetterMessage): DeadLetter {
+export function deadLetterFromMessage(message: DeadLetterMessage): DeadLetter {
   return {
-    ...storedEvent(message.event),
+    ...eventFromMessage(message.event),
     group: message.consumer_group,
     attempts: message.attempts,
     lastError: message.last_error,
@@ -133,7 +133,7 @@ export function partitionMessage(info: PartitionInfo): PartitionInfoMessage {
   };
 }
 
-export function partitionInfo(message: PartitionInfoMessage): PartitionInfo {
+export function partitionInfoFromMessage(message: PartitionInfoMessage): PartitionInfo {
   return {
     topic: message.topic,
     partition: message.partition_id,
@@ -153,10 +153,10 @@ export function topicMessage(info: TopicInfo): TopicInfoMessage {
   };
 }
 
-export function topicInfo(message: TopicInfoMessage): TopicInfo {
+export function topicInfoFromMessage(message: TopicInfoMessage): TopicInfo {
   return {
     topic: message.topic,
-    ...(topicSettings(message) as TopicSettings),
+    ...(topicSettingsFromRequest(message) as TopicSettings),
     createdAt: message.created_ts,
     pending: message.pending_count,
     paused: message.paused,
@@ -178,7 +178,7 @@ const settingNames = {
 
 const settingKeys = Object.keys(settingNames) as (keyof TopicSettings)[];
 
-export function topicSettings(request: ConfigureTopicRequest): Partial<TopicSettings> {
+export function topicSettingsFromRequest(request: ConfigureTopicRequest): Partial<TopicSettings> {
   const set = settingKeys.filter((key) => request[settingNames[key]] !== undefined);
   return Object.fromEntries(set.map((key) => [key, request[settingNames[key]]]));
 }
@@ -204,20 +204,20 @@ const missedPolicies = {
   MISSED_RUNS_FIRE_ALL: "fire-all",
 } as const satisfies Record<MissedRuns, MissedPolicy | undefined>;
 
-export function scheduleInput(request: CreateScheduleRequest): ScheduleInput {
+export function scheduleInputFromRequest(request: CreateScheduleRequest): ScheduleInput {
   return {
     topic: request.topic,
     name: request.name,
     cron: request.cron,
     payload: request.payload,
     meta: request.meta,
-    ...whenSet("timeZone", request.time_zone),
-    ...whenSet("startAt", request.start_ts),
-    ...whenSet("endAt", request.end_ts),
-    ...whenSet("jitterMs", request.jitter_ms),
-    ...whenSet("missed", missedPolicies[request.missed]),
+    ...fieldIfSet("timeZone", request.time_zone),
+    ...fieldIfSet("startAt", request.start_ts),
+    ...fieldIfSet("endAt", request.end_ts),
+    ...fieldIfSet("jitterMs", request.jitter_ms),
+    ...fieldIfSet("missed", missedPolicies[request.missed]),
     ...(request.skip_overlap ? { overlap: "skip" as const } : {}),
-    ...whenSet("priority", request.priority),
+    ...fieldIfSet("priority", request.priority),
   };
 }
 
@@ -247,9 +247,9 @@ export function scheduleMessage(schedule: Schedule): ScheduleMessage {
   };
 }
 
-export function scheduleOf(message: ScheduleMessage): Schedule {
+export function scheduleFromMessage(message: ScheduleMessage): Schedule {
   return {
-    ...scheduleInput(message),
+    ...scheduleInputFromRequest(message),
     timeZone: message.time_zone,
     payload: message.payload,
     meta: message.meta,
@@ -257,6 +257,6 @@ export function scheduleOf(message: ScheduleMessage): Schedule {
     missed: missedPolicies[message.missed] ?? "fire-once",
     paused: message.paused,
     runs: message.runs,
-    ...whenSet("nextAt", message.next_ts),
+    ...fieldIfSet("nextAt", message.next_ts),
   };
 }

@@ -3,7 +3,7 @@
 /**
  * The response header in which a sharded server sends the token of the process serving an exchange.
  */
-export const processMetadata = "cronos-process";
+export const processTokenHeader = "cronos-process";
 
 /**
  * An alternative path for DataService.Call, which every process serves locally without forwarding.
@@ -11,5 +11,5 @@ export const processMetadata = "cronos-process";
 export const directCallPath = "/cronos_db.direct.DataService/Call";
 
 /** Matches the operations that may use `directCallPath`. */
-export const directOperations =
+export const directOperationPattern =
   /^(?:keys\.|zmap\.|bucket\.(?:insert|findOne|count|distinct|update|replace|delete|search))/;

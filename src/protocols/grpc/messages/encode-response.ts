@@ -34,7 +34,7 @@ export function encodePublishFailure(error: Pick<CronosError, "code" | "message"
 }
 
 /** Encodes a PublishEachResponse from a batch's per-event receipts and errors. */
-export function encodeEachResponse({ receipts = [], errors }: EncodedBatchReceipt): Buffer {
+export function encodePublishEachResponse({ receipts = [], errors }: EncodedBatchReceipt): Buffer {
   const results: Buffer[] = Array.from({ length: receipts.length + errors.length });
   for (const receipt of receipts) results[receipt.index] = encodePublishResponse(receipt);
   for (const error of errors) results[error.index] = encodePublishFailure(error);
@@ -92,7 +92,7 @@ export function encodeAckResponse(committedOffset: number): Buffer {
 }
 
 /** Encodes the response to a lease extension, with the lease's new duration. */
-export function encodeExtended(leaseMs: number): Buffer {
+export function encodeExtendResponse(leaseMs: number): Buffer {
   const writer = new ProtobufWriter(numbersBytesMax);
   writer.number(1, 1);
   writer.number(5, leaseMs);

@@ -7,7 +7,7 @@ import { ServerInterceptingCall, ServerListenerBuilder } from "@grpc/grpc-js";
 import type { ServerInterceptor, ServiceDefinition } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
 import { FieldReader } from "../../../models/events/messages/field-reader.ts";
-import { statusOf } from "./grpc-status.ts";
+import { toGrpcStatus } from "./grpc-status.ts";
 
 /** The maximum number of top-level fields in a request. It exceeds the limit of every list. */
 const FIELDS_MAX = 200_000;
@@ -28,7 +28,7 @@ export function withFieldLimit(service: ServiceDefinition): ServiceDefinition {
 }
 
 /** Ends calls whose request has too many values. */
-export const refuseTooMany: ServerInterceptor = (_method, call) => {
+export const fieldLimitInterceptor: ServerInterceptor = (_method, call) => {
   return new ServerInterceptingCall(call, {
     start: (next) => {
       const listener = new ServerListenerBuilder();
@@ -36,7 +36,7 @@ export const refuseTooMany: ServerInterceptor = (_method, call) => {
         if (message !== tooMany) pass(message);
         else {
           const text = `Request must have at most ${FIELDS_MAX} values`;
-          call.sendStatus(statusOf(new CronosError("TOO_LARGE", text)));
+          call.sendStatus(toGrpcStatus(new CronosError("TOO_LARGE", text)));
         }
       });
       next(listener.build());

@@ -4,28 +4,28 @@ import { inspect } from "node:util";
 import { Metadata } from "@grpc/grpc-js";
 import type { ServiceError } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
-import { errorOfStatus, requestError, statusOf } from "./grpc-status.ts";
+import { errorFromStatus, requestErrorOrRethrow, toGrpcStatus } from "./grpc-status.ts";
 
-test("statusOf and errorOfStatus keep the code", () => {
-  const status = statusOf(new CronosError("TOO_LARGE", "Payload is too large"));
-  const { code, message } = errorOfStatus(status);
+test("toGrpcStatus and errorFromStatus keep the code", () => {
+  const status = toGrpcStatus(new CronosError("TOO_LARGE", "Payload is too large"));
+  const { code, message } = errorFromStatus(status);
   assert.deepEqual([code, message], ["TOO_LARGE", "Payload is too large"]);
 });
 
-test("statusOf and errorOfStatus preserve wasRun, but no other details", () => {
+test("toGrpcStatus and errorFromStatus preserve wasRun, but no other details", () => {
   for (const details of [{ wasRun: false }, {}]) {
     const error = new CronosError("UNAVAILABLE", "Not leading", { details: { ...details, n: 1 } });
-    assert.deepEqual(errorOfStatus(statusOf(error)).details, details);
+    assert.deepEqual(errorFromStatus(toGrpcStatus(error)).details, details);
   }
 });
 
-test("errorOfStatus is printed in a few lines, without the frames of the gRPC library", () => {
+test("errorFromStatus is printed in a few lines, without the frames of the gRPC library", () => {
   const details = "No connection. Last error: refused. Resolution note: ";
   const status = { code: 14, details, metadata: new Metadata() };
   const failure: ServiceError = Object.assign(new Error(`14 UNAVAILABLE: ${details}`), status);
   const frames = ["    at a (/m/@grpc/grpc-js/client.js:1:1)", "    at b (/app.js:1:1)"];
   failure.stack += `\nfor call at\n${frames.join("\n")}`;
-  const error = errorOfStatus(failure);
+  const error = errorFromStatus(failure);
   assert.equal(error.message, "No connection. Last error: refused");
   assert.equal(error.cause, failure);
   assert.deepEqual([failure.code, failure.details], [14, details]);
@@ -34,10 +34,10 @@ test("errorOfStatus is printed in a few lines, without the frames of the gRPC li
   assert.doesNotMatch(printed, /grpc-js|Metadata|Resolution note/);
 });
 
-test("requestError rethrows errors that the request did not cause", () => {
+test("requestErrorOrRethrow rethrows errors that the request did not cause", () => {
   const wrong = new CronosError("INVALID_ARGUMENT", "Event id is required");
-  assert.equal(requestError(wrong), wrong);
+  assert.equal(requestErrorOrRethrow(wrong), wrong);
   for (const code of ["DISK_FULL", "UNAUTHENTICATED", "PERMISSION_DENIED"] as const) {
-    assert.throws(() => requestError(new CronosError(code, "No")), { code });
+    assert.throws(() => requestErrorOrRethrow(new CronosError(code, "No")), { code });
   }
 });

@@ -63,7 +63,7 @@ const codeOfStatus: Partial<Record<status, ErrorCode>> = {
 };
 
 /** Converts a thrown error to the status that ends the call. */
-export function statusOf(thrown: unknown): StatusObject {
+export function toGrpcStatus(thrown: unknown): StatusObject {
   const error = toCronosError(thrown);
   const metadata = new Metadata();
   // Clients repeat a call after FENCED, CLOSED and similar codes, but not after UNAVAILABLE.
@@ -76,7 +76,7 @@ export function statusOf(thrown: unknown): StatusObject {
 }
 
 /** Converts a status that the client received to a CronosError. */
-export function errorOfStatus(
+export function errorFromStatus(
   failure: StatusObject | ServiceError,
   details?: CronosError["details"],
 ): CronosError {
@@ -88,7 +88,7 @@ export function errorOfStatus(
   const sent = failure.metadata?.get(codeTrailer)[0];
   const code = isErrorCode(sent) ? sent : codeOf(failure);
   const isNotRun = (failure.metadata?.get(notRunTrailer).length ?? 0) > 0;
-  const error = new CronosError(code, withoutEmptyNote(failure.details), {
+  const error = new CronosError(code, stripEmptyResolutionNote(failure.details), {
     cause: failure,
     details: { ...details, ...(isNotRun && { wasRun: false }) },
   });
@@ -97,15 +97,15 @@ export function errorOfStatus(
 }
 
 /** Wraps a status in an Error as the gRPC library does. The stack lists the awaiting callers. */
-export function serviceError(failure: StatusObject): ServiceError {
+export function toServiceError(failure: StatusObject): ServiceError {
   const error = new Error(`${failure.code} ${status[failure.code]}: ${failure.details}`);
   error.stack = error.stack?.replace(error.message, () => `${error.message}\nfor call at`) ?? "";
   return Object.assign(error, failure);
 }
 
 /** Converts a gRPC error to a CronosError, and returns any other thrown value unchanged. */
-export function errorOfFailure(failure: unknown): unknown {
-  return isServiceError(failure) ? errorOfStatus(failure) : failure;
+export function convertGrpcError(failure: unknown): unknown {
+  return isServiceError(failure) ? errorFromStatus(failure) : failure;
 }
 
 export function isServiceError(failure: unknown): failure is ServiceError {
@@ -118,7 +118,7 @@ export function isConnectionFailure(failure: StatusObject): boolean {
 }
 
 /** Removes the empty "Resolution note:" that the gRPC library appends to some messages. */
-export function withoutEmptyNote(text: string): string {
+export function stripEmptyResolutionNote(text: string): string {
   return text.replace(/[.\s]*Resolution note:\s*$/, "");
 }
 
@@ -130,7 +130,7 @@ function shorten(error: CronosError, cause: ServiceError): void {
   const [, calledAt = ""] = (cause.stack ?? "").split("\nfor call at\n");
   const frames = calledAt.split("\n").filter((line) => line !== "" && !line.includes("/grpc-js/"));
   error.stack = [`${error.name}: ${error.message}`, ...frames].join("\n");
-  cause.stack = `${cause.name}: ${withoutEmptyNote(cause.message)}`;
+  cause.stack = `${cause.name}: ${stripEmptyResolutionNote(cause.message)}`;
   for (const name of ["details", "metadata"]) {
     Object.defineProperty(cause, name, { enumerable: false });
   }
@@ -153,7 +153,7 @@ export function isErrorCode(value: unknown): value is ErrorCode {
  * Returns the error if the request caused it, for a response with success = false. Authentication,
  * permission and server errors are rethrown, and become the call's status.
  */
-export function requestError(thrown: unknown): CronosError {
+export function requestErrorOrRethrow(thrown: unknown): CronosError {
   const error = toCronosError(thrown);
   const isAboutCaller = error.code === "PERMISSION_DENIED" || error.code === "UNAUTHENTICATED";
   if (error.kind !== "request" || isAboutCaller) throw error;

@@ -2,7 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../../base/errors.ts";
 import type { EventMessage } from "./messages.ts";
-import { findDefinition, messageDefinition, serviceDefinition, serviceOf } from "./proto-file.ts";
+import {
+  findDefinition,
+  messageDefinition,
+  serviceDefinition,
+  serviceByFullName,
+} from "./proto-file.ts";
 
 test("messageDefinition() keeps the wire names, and decodes int64 as numbers", () => {
   const codec = messageDefinition("Event");
@@ -33,7 +38,7 @@ test("names that the proto files do not define are not found", () => {
     (error) => isCronosError(error, "INTERNAL"),
   );
   assert.throws(
-    () => serviceOf("cronos_db.Event"),
+    () => serviceByFullName("cronos_db.Event"),
     (error) => isCronosError(error, "INTERNAL"),
   );
 });

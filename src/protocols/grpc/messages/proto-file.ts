@@ -25,11 +25,11 @@ export const serviceNames = [
 export type ServiceName = (typeof serviceNames)[number];
 
 /** An rpc whose messages are objects. */
-export type Method = MethodDefinition<object, object>;
-export type Service = Readonly<Record<string, Method>> & ServiceDefinition;
+export type RpcMethod = MethodDefinition<object, object>;
+export type RpcService = Readonly<Record<string, RpcMethod>> & ServiceDefinition;
 
 let loaded: protobuf.Root | undefined;
-const services = new Map<ServiceName, Service>();
+const services = new Map<ServiceName, RpcService>();
 const codecs = new Map<string, MessageCodec>();
 
 /** Returns all definitions of the .proto files, loading them on first use. */
@@ -53,21 +53,21 @@ export function fullServiceName(service: ServiceName): string {
 }
 
 /** Returns the rpcs of a CronosDB service. */
-export function serviceDefinition(service: ServiceName): Service {
-  return getOrCreate(services, service, () => serviceOf(fullServiceName(service)));
+export function serviceDefinition(service: ServiceName): RpcService {
+  return getOrCreate(services, service, () => serviceByFullName(fullServiceName(service)));
 }
 
 /** Returns one rpc of a CronosDB service. Throws INTERNAL if it does not exist. */
-export function methodOf(service: ServiceName, name: string): Method {
+export function findRpcMethod(service: ServiceName, name: string): RpcMethod {
   const method = serviceDefinition(service)[name];
   if (method !== undefined) return method;
   throw new CronosError("INTERNAL", `Look up rpc ${service}.${name}: the proto file has none`);
 }
 
 /** Returns the rpcs of any service, given its full name. */
-export function serviceOf(fullName: string): Service {
+export function serviceByFullName(fullName: string): RpcService {
   const service = findDefinition(fullName);
-  if (!(service instanceof protobuf.Service)) throw notThere("service", fullName);
+  if (!(service instanceof protobuf.Service)) throw missingDefinitionError("service", fullName);
   const scope = fullName.slice(0, fullName.lastIndexOf("."));
   const methods = service.methodsArray.map((method) => {
     return [method.name, methodDefinition(method, { fullName, scope })] as const;
@@ -83,7 +83,7 @@ export function messageDefinition(name: string): MessageCodec {
 function methodDefinition(
   method: protobuf.Method,
   { fullName, scope }: { readonly fullName: string; readonly scope: string },
-): Method {
+): RpcMethod {
   const request = codecOf(`${scope}.${method.requestType}`);
   const response = codecOf(`${scope}.${method.responseType}`);
   return {
@@ -100,11 +100,11 @@ function methodDefinition(
 function codecOf(fullName: string): MessageCodec {
   return getOrCreate(codecs, fullName, () => {
     const type = findDefinition(fullName);
-    if (!(type instanceof protobuf.Type)) throw notThere("message", fullName);
+    if (!(type instanceof protobuf.Type)) throw missingDefinitionError("message", fullName);
     return messageCodec(() => type);
   });
 }
 
-function notThere(kind: string, name: string): CronosError {
+function missingDefinitionError(kind: string, name: string): CronosError {
   return new CronosError("INTERNAL", `Look up ${kind} ${name}: the proto file does not have it`);
 }

@@ -19,14 +19,14 @@ const ackPostponeKeyTag = 12 << 3;
 
 const noBytes = new Uint8Array(0);
 
-export interface PublishRequestParts extends PublishOptions {
+export interface ParsedPublishRequest extends PublishOptions {
   /** The encoded Event message, which is empty if the request has none. */
   readonly event: Uint8Array;
   readonly delayMs: number | undefined;
 }
 
 /** Parses a PublishRequest. Repeated `event` fields are merged, as protobuf requires. */
-export function readPublishRequest(bytes: Uint8Array): PublishRequestParts {
+export function readPublishRequest(bytes: Uint8Array): ParsedPublishRequest {
   const reader = new ProtobufReader(bytes);
   let event: Uint8Array = noBytes;
   let options: Map<number, number> | undefined;
@@ -53,7 +53,7 @@ export function readRequestId(bytes: Uint8Array): number {
   return requestId;
 }
 
-export interface AckRequestParts {
+export interface ParsedAckRequest {
   readonly deliveryId: string;
   readonly success: boolean;
   readonly error: string;
@@ -66,7 +66,7 @@ export interface AckRequestParts {
   readonly postponesKey: boolean;
 }
 
-export function readAckRequest(bytes: Uint8Array): AckRequestParts {
+export function readAckRequest(bytes: Uint8Array): ParsedAckRequest {
   const reader = new ProtobufReader(bytes);
   let deliveryId = "";
   let success = false;

@@ -9,13 +9,13 @@ import { fieldOf } from "../../../engine/operations/operation.ts";
 import type { Operation } from "../../../engine/operations/operation.ts";
 import { operations } from "../../../engine/operations/table.ts";
 
-export type RpcFacts = Pick<Operation, "writes" | "isUnlimited" | "audit"> & Partial<Operation>;
+export type RpcOperation = Pick<Operation, "writes" | "isUnlimited" | "audit"> & Partial<Operation>;
 
 /** Placeholders for the server and time-series rpcs, which check their permissions themselves. */
-const reading: RpcFacts = { writes: () => false };
-const writing: RpcFacts = { writes: () => true };
+const reading: RpcOperation = { writes: () => false };
+const writing: RpcOperation = { writes: () => true };
 
-export const rpcOperations: Readonly<Record<string, RpcFacts>> = {
+export const rpcOperations: Readonly<Record<string, RpcOperation>> = {
   Publish: events.publishEncoded,
   PublishBatch: events.publishBatchEncoded,
   PublishEach: events.publishBatchEncoded,
@@ -70,14 +70,14 @@ export const rpcOperations: Readonly<Record<string, RpcFacts>> = {
 };
 
 /** Requests of Transact that are not in the table of operations, and write nothing. */
-const steering = new Set(["begin", "rollback", "bucket.next", "bucket.close"]);
+const transactionControlOperations = new Set(["begin", "rollback", "bucket.next", "bucket.close"]);
 
 /**
  * Returns an rpc's operation. Call and Transact name it in each request; unknown names count as
  * writes.
  */
-export function operationOfRpc(rpc: string, request?: unknown): RpcFacts {
-  if (Object.hasOwn(rpcOperations, rpc)) return rpcOperations[rpc] as RpcFacts;
+export function operationOfRpc(rpc: string, request?: unknown): RpcOperation {
+  if (Object.hasOwn(rpcOperations, rpc)) return rpcOperations[rpc] as RpcOperation;
   const name = String(fieldOf(request, "operation"));
-  return operations.get(name) ?? (steering.has(name) ? reading : writing);
+  return operations.get(name) ?? (transactionControlOperations.has(name) ? reading : writing);
 }

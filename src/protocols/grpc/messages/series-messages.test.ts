@@ -3,12 +3,12 @@ import { test } from "node:test";
 import type { QueryEvent } from "../../../engine/series/results/query-result.ts";
 import { messageDefinition } from "./proto-file.ts";
 import {
-  eventMessage,
-  eventOf,
-  itemMessage,
-  itemOf,
+  queryEventMessage,
+  queryEventFromMessage,
+  streamItemMessage,
+  streamItemFromMessage,
   queryMessage,
-  queryOf,
+  queryFromMessage,
 } from "./series-messages.ts";
 import type {
   QuerySeriesPartMessage,
@@ -46,15 +46,15 @@ test("results of queries are the same on both ends", () => {
     { kind: "end", statementId: 1, messages: [], error: "no", code: "TIMEOUT" },
   ];
   for (const event of events) {
-    const message = sent<QuerySeriesPartMessage>("QuerySeriesPart", eventMessage(event));
-    assert.deepEqual(eventOf(message), event);
+    const message = sent<QuerySeriesPartMessage>("QuerySeriesPart", queryEventMessage(event));
+    assert.deepEqual(queryEventFromMessage(message), event);
   }
   for (const item of [
     { kind: "rows", chunk, token: "7" },
     { kind: "gap", token: "9" },
   ] as const) {
-    const message = sent<StreamSeriesPartMessage>("StreamSeriesPart", itemMessage(item));
-    assert.deepEqual(itemOf(message), item);
+    const message = sent<StreamSeriesPartMessage>("StreamSeriesPart", streamItemMessage(item));
+    assert.deepEqual(streamItemFromMessage(message), item);
   }
 });
 
@@ -62,10 +62,13 @@ test("parameters of queries are the same on both ends; others are refused", () =
   const params = { a: "x", b: 0.5, c: 2n ** 62n, d: true, e: { regex: "^a" }, f: { integer: 1n } };
   const query = { database: "db", policy: "", text: "SELECT $a", params };
   const message = sent<QuerySeriesRequest>("QuerySeriesRequest", queryMessage(query));
-  assert.deepEqual(queryOf(message), query);
+  assert.deepEqual(queryFromMessage(message), query);
   const inner = { fields: { values: { regex: {} } } };
   for (const bad of [{}, { bytes: Buffer.of(1) }, { list: { values: [] } }, inner]) {
     const parameters = { a: bad };
-    assert.throws(() => queryOf({ ...message, parameters }), /Invalid parameter a: expected text/);
+    assert.throws(
+      () => queryFromMessage({ ...message, parameters }),
+      /Invalid parameter a: expected text/,
+    );
   }
 });

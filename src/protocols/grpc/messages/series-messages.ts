@@ -33,7 +33,7 @@ export function queryMessage({
 }
 
 /** Decodes a query. Throws INVALID_ARGUMENT for a parameter of an unsupported type. */
-export function queryOf(message: QuerySeriesRequest): SeriesSourceQuery {
+export function queryFromMessage(message: QuerySeriesRequest): SeriesSourceQuery {
   const { database, policy, text, parameters } = message;
   const entries = Object.entries(parameters).map(([name, value]) => {
     return [name, parameterOf(name, decodeData(value))] as const;
@@ -60,13 +60,17 @@ function badParameter(name: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", `Invalid parameter ${name}: expected ${expected}`);
 }
 
-export function eventMessage(event: QueryEvent): QuerySeriesPartMessage {
+export function queryEventMessage(event: QueryEvent): QuerySeriesPartMessage {
   const { statementId: statement } = event;
   if (event.kind === "series") return { statement, rows: rowsMessage(event.series) };
   return { statement, end: { error: event.error ?? "", error_code: event.code ?? "" } };
 }
 
-export function eventOf({ statement: statementId, rows, end }: QuerySeriesPartMessage): QueryEvent {
+export function queryEventFromMessage({
+  statement: statementId,
+  rows,
+  end,
+}: QuerySeriesPartMessage): QueryEvent {
   if (rows !== undefined) return { kind: "series", statementId, series: rowsOf(rows) };
   const { error = "", error_code: code } = end ?? {};
   return {
@@ -78,12 +82,15 @@ export function eventOf({ statement: statementId, rows, end }: QuerySeriesPartMe
   };
 }
 
-export function itemMessage(item: SeriesSourceStreamItem): StreamSeriesPartMessage {
+export function streamItemMessage(item: SeriesSourceStreamItem): StreamSeriesPartMessage {
   const { token } = item;
   return item.kind === "gap" ? { token, gap: true } : { token, rows: rowsMessage(item.chunk) };
 }
 
-export function itemOf({ token, rows }: StreamSeriesPartMessage): SeriesSourceStreamItem {
+export function streamItemFromMessage({
+  token,
+  rows,
+}: StreamSeriesPartMessage): SeriesSourceStreamItem {
   return rows === undefined ? { kind: "gap", token } : { kind: "rows", token, chunk: rowsOf(rows) };
 }
 
@@ -129,4 +136,4 @@ function cellOf(message: DataValueMessage): Cell {
 /**
  * The StreamSeries response header with the token that resumes the stream before its first item.
  */
-export const startTokenMetadata = "cronos-start-token";
+export const startTokenHeader = "cronos-start-token";

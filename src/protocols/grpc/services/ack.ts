@@ -10,12 +10,12 @@ import { ackOutcome } from "../../../engine/events/nack-options.ts";
 import {
   encodeAckFailure,
   encodeAckResponse,
-  encodeExtended,
+  encodeExtendResponse,
 } from "../messages/encode-response.ts";
-import type { LiveCalls } from "./live-calls.ts";
-import { answerInOrder } from "./ordered-answers.ts";
+import type { LongLivedCalls } from "./live-calls.ts";
+import { respondInOrder } from "./ordered-answers.ts";
 import { readAckRequest } from "../messages/read-request.ts";
-import type { AckRequestParts } from "../messages/read-request.ts";
+import type { ParsedAckRequest } from "../messages/read-request.ts";
 
 type AckEvents = Pick<EncodedEventsApi, "settleEncoded" | "extendEncoded">;
 
@@ -27,10 +27,10 @@ const inFlight = { requestsMax: 4096, bytesMax: 1024 * 1024 };
 /** Serves EventService.Ack. */
 export function ackHandler(
   events: AckEvents,
-  live: LiveCalls,
+  live: LongLivedCalls,
 ): (call: ServerDuplexStream<Buffer, Buffer>) => void {
   return (call) =>
-    answerInOrder(call, {
+    respondInOrder(call, {
       ...inFlight,
       live,
       serve: (request) => settle(events, request),
@@ -46,13 +46,13 @@ async function settle(events: AckEvents, request: Buffer): Promise<Buffer> {
       return encodeAckResponse(await events.settleEncoded(deliveryId, outcomeOf(parts)));
     }
     const ms = extendMs === 0 ? undefined : extendMs;
-    return encodeExtended(await events.extendEncoded(deliveryId, ms));
+    return encodeExtendResponse(await events.extendEncoded(deliveryId, ms));
   } catch (thrown) {
     return encodeAckFailure(toCronosError(thrown));
   }
 }
 
-function outcomeOf(parts: AckRequestParts): EncodedOutcome {
+function outcomeOf(parts: ParsedAckRequest): EncodedOutcome {
   const { success, error, stack, delayMs, isPostponed, postponesKey } = parts;
   if (success) return ackOutcome(parts);
   const failed = { ok: false, error, ...(stack === "" ? {} : { stack }) } as const;

@@ -10,7 +10,7 @@ import { authorizeOperation } from "../../../engine/operations/gate.ts";
 import type { OperationCaller } from "../../../engine/operations/gate.ts";
 
 /** Returns a client's BSON document as a Buffer. Throws INVALID_ARGUMENT if it is malformed. */
-export function checkedArguments(given: Uint8Array | string): Buffer {
+export function checkedBsonArguments(given: Uint8Array | string): Buffer {
   const bytes = bytesOf(given);
   const document = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   checkDocument(document);
@@ -20,7 +20,7 @@ export function checkedArguments(given: Uint8Array | string): Buffer {
 /**
  * Throws PERMISSION_DENIED unless the caller may use every bucket that the query reads or writes.
  */
-export function gateRead(caller: OperationCaller, call: BucketCursorCall): void {
+export function authorizeBucketQuery(caller: OperationCaller, call: BucketCursorCall): void {
   const { bucket, operation } = call;
   authorizeOperation({ ...caller, bucket }, documentOperations[operation], argumentsOfCall(call));
 }

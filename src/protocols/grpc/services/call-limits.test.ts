@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { Metadata } from "@grpc/grpc-js";
 import { limitedEngine } from "../../../../test/support/limited-engine.ts";
 import { bytesField } from "../../../base/protobuf.ts";
-import { admitIn, CallLimits } from "./call-limits.ts";
+import { admitRequest, CallLimits } from "./call-limits.ts";
 
 test("CallLimits counts each request once, and the connection until the call ends", async (t) => {
   const { engine } = await limitedEngine();
@@ -29,10 +29,10 @@ test("CallLimits counts each request once, and the connection until the call end
   // The request has two events, a flag and a truncated field.
   const batch = Buffer.concat([bytesField(1, "a"), bytesField(1, "b"), Buffer.of(16, 1, 10, 9)]);
   stream.received(batch);
-  admitIn(metadata, batch);
+  admitRequest(metadata, batch);
   subscription.end();
   assert.deepEqual(used(), [2, 2, 1]);
   stream.end();
-  admitIn(metadata, batch);
+  admitRequest(metadata, batch);
   assert.deepEqual(used(), [2, 2, 0]);
 });

@@ -11,15 +11,15 @@ import { ConnectionSlot } from "../../../engine/limits/connection-slot.ts";
 import { FieldReader } from "../../../models/events/messages/field-reader.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
 
-/** Rpcs whose handlers call admitIn(). */
-const askingItself = /^(?:PublishStream|Transact|(?:Write|Query|Stream)Series)$/;
+/** Rpcs whose handlers call admitRequest(). */
+const selfAdmittingRpcs = /^(?:PublishStream|Transact|(?:Write|Query|Stream)Series)$/;
 
 /** The wire size of each decoded request. */
 const sizes = new WeakMap<object, number>();
 const byMetadata = new WeakMap<Metadata, CallLimits>();
 
 /** Wraps a service's decoders so that they record request sizes while limits are enabled. */
-export function withSizes(service: ServiceDefinition, limits?: Limits): ServiceDefinition {
+export function withRequestSizes(service: ServiceDefinition, limits?: Limits): ServiceDefinition {
   const entries = Object.entries(service).map(([name, method]) => {
     const decode = method.requestDeserialize;
     const requestDeserialize = (bytes: Buffer): object => {
@@ -43,7 +43,7 @@ export interface LimitedCall {
 }
 
 /** Details of a request that only its handler knows. */
-export interface RequestFacts {
+export interface AdmissionDetails {
   readonly sender?: RequestSender;
   readonly events?: number;
   readonly batch?: object | undefined;
@@ -66,7 +66,7 @@ export class CallLimits {
   constructor(limits: Limits, metadata: Metadata, call: LimitedCall) {
     this.#limits = limits;
     this.#call = call;
-    if (askingItself.test(call.method)) byMetadata.set(metadata, this);
+    if (selfAdmittingRpcs.test(call.method)) byMetadata.set(metadata, this);
   }
 
   /** Admits the call's first message, unless the handler does so itself. Throws LIMIT_EXCEEDED. */
@@ -74,16 +74,16 @@ export class CallLimits {
     // The later messages of a subscription are only control messages.
     if (this.#hasBegun) return;
     this.#hasBegun = true;
-    if (!askingItself.test(this.#call.method)) this.admit(request, {});
+    if (!selfAdmittingRpcs.test(this.#call.method)) this.admit(request, {});
   }
 
-  admit(request: object, facts: RequestFacts): void {
+  admit(request: object, facts: AdmissionDetails): void {
     if (!this.#limits.isOn || this.#hasEnded) return;
     const call = this.#call;
     const { account, key } = facts.sender ?? { account: call.account() };
     if (account === undefined && key === undefined) return;
     const namespace = call.namespaceOf(request);
-    const { events = eventsIn(call.method, request), batch } = facts;
+    const { events = countPublishedEvents(call.method, request), batch } = facts;
     const bytes = isBytes(request) ? request.length : (sizes.get(request) ?? 0);
     this.#limits.admit({
       account,
@@ -102,11 +102,15 @@ export class CallLimits {
 }
 
 /** Admits a request of the call with this metadata. Throws LIMIT_EXCEEDED. */
-export function admitIn(metadata: Metadata, request: object, facts: RequestFacts = {}): void {
+export function admitRequest(
+  metadata: Metadata,
+  request: object,
+  facts: AdmissionDetails = {},
+): void {
   byMetadata.get(metadata)?.admit(request, facts);
 }
 
-export function eventsIn(method: string, request: object): number {
+export function countPublishedEvents(method: string, request: object): number {
   if (method === "Publish" || method === "RunSchedule") return 1;
   if (!method.startsWith("Publish") || !isBytes(request)) return 0;
   const reader = new FieldReader().over(request, 0, request.length);

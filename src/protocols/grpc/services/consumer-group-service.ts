@@ -2,8 +2,8 @@
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import { CronosError } from "../../../base/errors.ts";
 import type { EventsApi, GroupInfo, SeekPosition } from "../../../engine/events/events-api.ts";
-import { groupLimits, groupMessage } from "../messages/convert-groups.ts";
-import { whenSet } from "../messages/convert-messages.ts";
+import { groupLimitsFromMessage, groupMessage } from "../messages/convert-groups.ts";
+import { fieldIfSet } from "../messages/convert-messages.ts";
 import type {
   CommitOffsetRequest,
   ConsumerGroupMetadataMessage,
@@ -17,36 +17,38 @@ import type {
   RebalanceConsumerGroupRequest,
   SeekGroupRequest,
 } from "../messages/messages.ts";
-import { outcome, unary } from "./unary.ts";
+import { unaryHandlerWithOutcome, unaryHandler } from "./unary.ts";
 
 export function consumerGroupServiceHandlers(events: EventsApi): UntypedServiceImplementation {
   return {
-    CreateConsumerGroup: outcome(async (request: CreateConsumerGroupRequest) => {
+    CreateConsumerGroup: unaryHandlerWithOutcome(async (request: CreateConsumerGroupRequest) => {
       await events.createGroup(request.group_id, request.topic);
       return {};
     }),
-    GetConsumerGroup: unary((request: GetConsumerGroupRequest) => getGroup(events, request)),
-    ListConsumerGroups: unary(async (request: ListConsumerGroupsRequest) => ({
+    GetConsumerGroup: unaryHandler((request: GetConsumerGroupRequest) => getGroup(events, request)),
+    ListConsumerGroups: unaryHandler(async (request: ListConsumerGroupsRequest) => ({
       groups: (await listGroups(events, request)).map(groupMessage),
     })),
-    RebalanceConsumerGroup: outcome(async (request: RebalanceConsumerGroupRequest) => {
-      await requireGroup(events, request.group_id);
-      return {
-        partition_assignments: Object.fromEntries(request.member_ids.map((id) => [id, -1])),
-      };
-    }),
-    CommitOffset: unary(async (request: CommitOffsetRequest) => {
+    RebalanceConsumerGroup: unaryHandlerWithOutcome(
+      async (request: RebalanceConsumerGroupRequest) => {
+        await requireGroup(events, request.group_id);
+        return {
+          partition_assignments: Object.fromEntries(request.member_ids.map((id) => [id, -1])),
+        };
+      },
+    ),
+    CommitOffset: unaryHandler(async (request: CommitOffsetRequest) => {
       const to = { partition: request.partition_id, position: { offset: request.offset } };
       return groupMessage(await events.seekGroup(request.group_id, request.topic, to));
     }),
-    SeekGroup: unary((request: SeekGroupRequest) => seekGroup(events, request)),
-    PauseGroup: unary(async ({ group_id, topic, resume }: PauseGroupRequest) =>
+    SeekGroup: unaryHandler((request: SeekGroupRequest) => seekGroup(events, request)),
+    PauseGroup: unaryHandler(async ({ group_id, topic, resume }: PauseGroupRequest) =>
       groupMessage(await events.pauseGroup(group_id, topic, !resume)),
     ),
-    LimitGroup: unary(async ({ group_id, topic, limits }: LimitGroupRequest) =>
-      groupMessage(await events.limitGroup(group_id, topic, groupLimits(limits))),
+    LimitGroup: unaryHandler(async ({ group_id, topic, limits }: LimitGroupRequest) =>
+      groupMessage(await events.limitGroup(group_id, topic, groupLimitsFromMessage(limits))),
     ),
-    ListBlockedKeys: unary(async (request: ListBlockedKeysRequest) => {
+    ListBlockedKeys: unaryHandler(async (request: ListBlockedKeysRequest) => {
       const { items, next = "" } = await events.listBlockedKeys({
         topic: request.topic,
         group: request.group_id,
@@ -56,7 +58,7 @@ export function consumerGroupServiceHandlers(events: EventsApi): UntypedServiceI
       const keys = items.map(({ key, id, waiting }) => ({ key, message_id: id, waiting }));
       return { keys, next_page_token: next };
     }),
-    DeleteGroup: unary(async (request: DeleteGroupRequest) => ({
+    DeleteGroup: unaryHandler(async (request: DeleteGroupRequest) => ({
       deleted: await events.deleteGroup(request.group_id, request.topic),
     })),
   };
@@ -85,7 +87,7 @@ async function listGroups(
   events: EventsApi,
   request: ListConsumerGroupsRequest,
 ): Promise<readonly GroupInfo[]> {
-  if (request.group_id === "") return events.listGroups(whenSet("topic", request.topic).topic);
+  if (request.group_id === "") return events.listGroups(fieldIfSet("topic", request.topic).topic);
   const groups = await events.getGroup(request.group_id);
   return groups.filter((group) => request.topic === "" || group.topic === request.topic);
 }

@@ -39,13 +39,13 @@ import { keyTypeNames } from "../../../models/keys/key-types.ts";
 import { selectedFrom } from "../../../models/zmap/scan.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
-import { checkedArguments } from "./bucket-operations.ts";
+import { checkedBsonArguments } from "./bucket-operations.ts";
 
 /** The maximum number of keys in one keys.scan response. */
 const SCAN_KEYS_MAX = 1000;
 
 /** The database or transaction on which DataService operations run. */
-export interface DataDatabase {
+export interface DataServiceBackend {
   namespace(name: string): Pick<Namespace, "keys" | "zmap">;
   documentsIn(namespace: string): DocumentSource;
   /** Returns a namespace's events. A transaction omits this, as it has its own event operations. */
@@ -58,8 +58,8 @@ export interface DataDatabase {
   namespacesFor?(check: (namesBelow: ListDescendantNamespaces) => void): NamespacesApi;
 }
 
-export interface DataCaller extends OperationCaller {
-  readonly database: DataDatabase;
+export interface DataCallContext extends OperationCaller {
+  readonly database: DataServiceBackend;
   readonly itemsMax: number | undefined;
   /** Aborts a blocking operation when its client disconnects or the server stops. */
   readonly signal?: AbortSignal | undefined;
@@ -68,15 +68,15 @@ export interface DataCaller extends OperationCaller {
 export interface DataOperation {
   readonly operation: Operation;
   /** Checks permissions and arguments, and then runs the operation. */
-  run(caller: DataCaller, values: readonly DataValue[]): Promise<unknown>;
+  run(caller: DataCallContext, values: readonly DataValue[]): Promise<unknown>;
 }
 
-type ApiOf = (caller: DataCaller, operation: Operation, args: OperationArguments) => object;
+type ApiOf = (caller: DataCallContext, operation: Operation, args: OperationArguments) => object;
 
-const keysOf = ({ database, namespace }: DataCaller) => database.namespace(namespace).keys;
-const mapOf = ({ database, namespace }: DataCaller) => database.namespace(namespace).zmap;
+const keysOf = ({ database, namespace }: DataCallContext) => database.namespace(namespace).keys;
+const mapOf = ({ database, namespace }: DataCallContext) => database.namespace(namespace).zmap;
 const treeOf = (
-  caller: DataCaller,
+  caller: DataCallContext,
   operation: Operation,
   args: OperationArguments,
 ): NamespacesApi => {
@@ -87,7 +87,7 @@ const treeOf = (
   throw new CronosError("INVALID_ARGUMENT", "Namespaces cannot be used in a transaction");
 };
 
-const eventsOf = ({ database, account, namespace }: DataCaller): EventsApi => {
+const eventsOf = ({ database, account, namespace }: DataCallContext): EventsApi => {
   const events = must(database.eventsOf?.(namespace));
   const changes = database.users?.changes;
   if (account === undefined || changes === undefined) return events;
@@ -97,7 +97,7 @@ const eventsOf = ({ database, account, namespace }: DataCaller): EventsApi => {
 };
 
 /** Operations that do more than call the library's function. */
-const special: Readonly<Record<string, OperationRunner<DataCaller>>> = {
+const special: Readonly<Record<string, OperationRunner<DataCallContext>>> = {
   "keys.scan": scan,
   ...waitsFor("list"),
   ...waitsFor("sorted"),
@@ -114,7 +114,7 @@ const special: Readonly<Record<string, OperationRunner<DataCaller>>> = {
 };
 
 /** take() never waits here: it could remove an element for a client that has just given up. */
-function waitsFor(type: "list" | "sorted"): Record<string, OperationRunner<DataCaller>> {
+function waitsFor(type: "list" | "sorted"): Record<string, OperationRunner<DataCallContext>> {
   return {
     [`keys.${type}.take`]: (caller, args) => {
       const [key] = args as Parameters<ListScope["take"]>;
@@ -127,7 +127,11 @@ function waitsFor(type: "list" | "sorted"): Record<string, OperationRunner<DataC
   };
 }
 
-function served(prefix: string, table: OperationTable, apiOf: ApiOf): [string, DataOperation][] {
+function dataOperationsFrom(
+  prefix: string,
+  table: OperationTable,
+  apiOf: ApiOf,
+): [string, DataOperation][] {
   return flattenOperations(table).map(([member, operation]) => {
     const name = `${prefix}.${member}`;
     const call = methodInvoker(member);
@@ -142,25 +146,25 @@ function served(prefix: string, table: OperationTable, apiOf: ApiOf): [string, D
 }
 
 /** The bucket operations. Each takes a bucket name and a BSON document (see document-source.ts). */
-const onBuckets = bucketCallNames.map((call): [string, DataOperation] => {
+const bucketOperations = bucketCallNames.map((call): [string, DataOperation] => {
   const name = `bucket.${call}`;
   const operation = documentOperations[call];
   const run: DataOperation["run"] = async (caller, values) => {
     authorizeOperation({ ...caller, bucket: String(values[0] ?? "") }, operation);
     const given = new DataArguments(name, values);
     const bucket = given.text(0);
-    const args = checkedArguments(given.bytes(1));
+    const args = checkedBsonArguments(given.bytes(1));
     return caller.database.documentsIn(caller.namespace).call({ bucket, operation: call, args });
   };
   return [name, { operation, run }];
 });
 
 export const dataOperations: ReadonlyMap<string, DataOperation> = new Map([
-  ...served("keys", keyOperations, keysOf),
-  ...served("zmap", mapScopeOperations, mapOf),
-  ...served("namespaces", namespaceOperations, treeOf),
-  ...served("events", plainEventOperations, eventsOf),
-  ...onBuckets,
+  ...dataOperationsFrom("keys", keyOperations, keysOf),
+  ...dataOperationsFrom("zmap", mapScopeOperations, mapOf),
+  ...dataOperationsFrom("namespaces", namespaceOperations, treeOf),
+  ...dataOperationsFrom("events", plainEventOperations, eventsOf),
+  ...bucketOperations,
 ]);
 
 /** Throws INVALID_ARGUMENT for an unknown name. */
@@ -171,7 +175,7 @@ export function findOperation(name: string): DataOperation {
 }
 
 /** Returns the full name of a request's namespace, which defaults to the caller's home. */
-export function namespaceOf(
+export function requestNamespace(
   { namespace }: { readonly namespace: string },
   account: Account | undefined,
 ): string {
@@ -179,7 +183,7 @@ export function namespaceOf(
 }
 
 /** Returns { keys, isEnd }; the caller continues after the last key. */
-async function scan(caller: DataCaller, args: OperationArguments): Promise<DataValue> {
+async function scan(caller: DataCallContext, args: OperationArguments): Promise<DataValue> {
   const given = new DataArguments("keys.scan", args as readonly DataValue[]);
   const type = args[1] === undefined ? {} : { type: given.word(1, keyTypeNames) };
   const found: Buffer[] = [];
@@ -191,7 +195,7 @@ async function scan(caller: DataCaller, args: OperationArguments): Promise<DataV
 }
 
 /** Resolves a key selector, considering only the keys that the user may read. */
-async function selectedKey(caller: DataCaller, args: OperationArguments): Promise<DataValue> {
+async function selectedKey(caller: DataCallContext, args: OperationArguments): Promise<DataValue> {
   const [bytes, selector] = args as Parameters<ZMapApi["key"]>;
   const api = mapOf(caller);
   const access = caller.account?.access;

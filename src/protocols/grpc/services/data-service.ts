@@ -11,18 +11,18 @@ import { authorizeOperation } from "../../../engine/operations/gate.ts";
 import { mapOperations } from "../../../engine/operations/key-operations.ts";
 import { sameBytes } from "../../../shard/read-refresh.ts";
 import type { DataValue } from "../messages/data-values.ts";
-import type { DataDatabase } from "./data-operations.ts";
-import { findOperation, namespaceOf } from "./data-operations.ts";
+import type { DataServiceBackend } from "./data-operations.ts";
+import { findOperation, requestNamespace } from "./data-operations.ts";
 import { decodeData, encodeData } from "../messages/data-values.ts";
-import { directOperations } from "../messages/direct-calls.ts";
+import { directOperationPattern } from "../messages/direct-calls.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import { statusOf } from "../messages/grpc-status.ts";
-import type { LiveCalls } from "./live-calls.ts";
+import { toGrpcStatus } from "../messages/grpc-status.ts";
+import type { LongLivedCalls } from "./live-calls.ts";
 import { locateHandler } from "./locate.ts";
-import { callerOf } from "./namespace-handlers.ts";
+import { authenticateCaller } from "./namespace-handlers.ts";
 import { transactHandler } from "./transact.ts";
-import { unary } from "./unary.ts";
+import { unaryHandler } from "./unary.ts";
 
 export interface WatchMapRequest {
   readonly namespace: string;
@@ -31,18 +31,18 @@ export interface WatchMapRequest {
 }
 
 export function dataServiceHandlers(
-  engine: GrpcEngine & { readonly data: DataDatabase },
-  live: LiveCalls,
+  engine: GrpcEngine & { readonly data: DataServiceBackend },
+  live: LongLivedCalls,
 ): UntypedServiceImplementation {
   const { data } = engine;
   const callHandler = (check?: (operation: string) => void) => {
     return (call: DataCall, callback: sendUnaryData<DataValueMessage>) => {
-      const serve = unary(async (request: DataRequest) => {
+      const serve = unaryHandler(async (request: DataRequest) => {
         check?.(request.operation);
         const values = request.arguments.map((each) => decodeData(each));
         const operation = findOperation(request.operation);
-        const account = callerOf(engine, call);
-        const namespace = namespaceOf(request, account);
+        const account = authenticateCaller(engine, call);
+        const namespace = requestNamespace(request, account);
         const mayBlock = operation.operation.rule.categories.includes("blocking");
         const blocking = mayBlock ? blockingCall(call, live) : undefined;
         const itemsMax = engine.commandItemsMax;
@@ -60,7 +60,7 @@ export function dataServiceHandlers(
     Call: callHandler(),
     DirectCall: callHandler((operation) => {
       engine.shards?.locator?.checkCurrent();
-      if (directOperations.test(operation)) return;
+      if (directOperationPattern.test(operation)) return;
       throw invalidArgument("Operation", operation, "one that any shard can run");
     }),
     Locate: locateHandler(engine),
@@ -73,20 +73,20 @@ type DataCall = ServerUnaryCall<DataRequest, DataValueMessage>;
 
 /** Serves WatchMap. A watch ends when the key changes, the client cancels or the server stops. */
 function watchHandler(
-  engine: GrpcEngine & { readonly data: DataDatabase },
-  live: LiveCalls,
+  engine: GrpcEngine & { readonly data: DataServiceBackend },
+  live: LongLivedCalls,
 ): handleUnaryCall<WatchMapRequest, object> {
   return (call, callback) => {
     const { key, known = null } = call.request;
     let namespace: string;
     try {
-      const account = callerOf(engine, call);
-      namespace = namespaceOf(call.request, account);
+      const account = authenticateCaller(engine, call);
+      namespace = requestNamespace(call.request, account);
       authorizeOperation({ account, namespace }, mapOperations.watch, [key]);
       // Comparing with a known value reveals the value, so it requires read permission.
       if (known !== null) authorizeOperation({ account, namespace }, mapOperations.get, [key]);
     } catch (thrown) {
-      callback(statusOf(thrown));
+      callback(toGrpcStatus(thrown));
       return;
     }
     const { signal, end } = blockingCall(call, live);
@@ -99,7 +99,7 @@ function watchHandler(
     Promise.race([changed, compared()])
       .then(
         () => callback(null, {}),
-        (thrown: unknown) => callback(statusOf(thrown)),
+        (thrown: unknown) => callback(toGrpcStatus(thrown)),
       )
       .finally(end);
   };
@@ -109,7 +109,7 @@ function watchHandler(
  * Returns a signal that aborts when the client cancels the call, the server stops or end() is
  * called.
  */
-function blockingCall(call: NodeJS.EventEmitter, live: LiveCalls) {
+function blockingCall(call: NodeJS.EventEmitter, live: LongLivedCalls) {
   const controller = new AbortController();
   const stop = (reason: string): void => controller.abort(new CronosError("UNAVAILABLE", reason));
   const forget = live.add(stop);

@@ -10,42 +10,42 @@ import { authorizeOperation } from "../../../engine/operations/gate.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
 import { decodeData } from "../messages/data-values.ts";
 import type { DataRequest } from "../messages/messages.ts";
-import { checkedArguments, gateRead } from "./bucket-operations.ts";
-import type { DataDatabase } from "./data-operations.ts";
-import { namespaceOf } from "./data-operations.ts";
+import { checkedBsonArguments, authorizeBucketQuery } from "./bucket-operations.ts";
+import type { DataServiceBackend } from "./data-operations.ts";
+import { requestNamespace } from "./data-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import type { LiveCalls } from "./live-calls.ts";
-import { callerOf } from "./namespace-handlers.ts";
-import { serveParts } from "./serve-parts.ts";
+import type { LongLivedCalls } from "./live-calls.ts";
+import { authenticateCaller } from "./namespace-handlers.ts";
+import { streamResponses } from "./serve-parts.ts";
 
 type StreamCall = ServerWritableStream<DataRequest, object>;
 
 export function documentHandlers(
-  engine: GrpcEngine & { readonly data: DataDatabase },
-  live: LiveCalls,
+  engine: GrpcEngine & { readonly data: DataServiceBackend },
+  live: LongLivedCalls,
 ): UntypedServiceImplementation {
   const read = (operation: BucketCursorCall["operation"]) => (call: StreamCall) => {
-    serveParts(call, live, () => documentParts(engine, call, operation));
+    streamResponses(call, live, () => documentParts(engine, call, operation));
   };
   return {
     QueryDocuments: read("find"),
     AggregateDocuments: read("aggregate"),
     WatchDocuments: (call: StreamCall) => {
-      serveParts(call, live, (stop) => changeParts(engine, call, stop));
+      streamResponses(call, live, (stop) => changeParts(engine, call, stop));
     },
   };
 }
 
 async function* documentParts(
-  engine: GrpcEngine & { readonly data: DataDatabase },
+  engine: GrpcEngine & { readonly data: DataServiceBackend },
   call: StreamCall,
   operation: BucketCursorCall["operation"],
 ): AsyncGenerator<object, undefined> {
-  const account = callerOf(engine, call);
-  const namespace = namespaceOf(call.request, account);
+  const account = authenticateCaller(engine, call);
+  const namespace = requestNamespace(call.request, account);
   const args = argumentsOf(call, operation);
-  const asked = { operation, bucket: args.text(0), args: checkedArguments(args.bytes(1)) };
-  gateRead({ account, namespace }, asked);
+  const asked = { operation, bucket: args.text(0), args: checkedBsonArguments(args.bytes(1)) };
+  authorizeBucketQuery({ account, namespace }, asked);
   const batches = engine.data.documentsIn(namespace).read(asked);
   try {
     for (;;) {
@@ -60,12 +60,12 @@ async function* documentParts(
 }
 
 async function* changeParts(
-  engine: GrpcEngine & { readonly data: DataDatabase },
+  engine: GrpcEngine & { readonly data: DataServiceBackend },
   call: StreamCall,
   stop: AbortSignal,
 ): AsyncGenerator<object, undefined> {
-  const account = callerOf(engine, call);
-  const namespace = namespaceOf(call.request, account);
+  const account = authenticateCaller(engine, call);
+  const namespace = requestNamespace(call.request, account);
   const args = argumentsOf(call, "watch");
   const bucket = args.text(0);
   authorizeOperation({ account, namespace, bucket }, documentOperations.watch);

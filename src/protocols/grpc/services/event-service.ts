@@ -11,14 +11,14 @@ import type {
 } from "../../../engine/events/events-api.ts";
 import { ackHandler } from "./ack.ts";
 import {
-  changedCounts,
+  changedEventsToCounts,
   deadLetterMessage,
   eventMessage,
-  whenSet,
+  fieldIfSet,
 } from "../messages/convert-messages.ts";
 import { encodeReplayEvent } from "../messages/encode-delivery.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import type { LiveCalls } from "./live-calls.ts";
+import type { LongLivedCalls } from "./live-calls.ts";
 import type {
   CancelRequest,
   CancelResponse,
@@ -33,17 +33,17 @@ import type {
   RescheduleResponse,
 } from "../messages/messages.ts";
 import { serviceDefinition } from "../messages/proto-file.ts";
-import type { Method } from "../messages/proto-file.ts";
+import type { RpcMethod } from "../messages/proto-file.ts";
 import { publishBatchHandler, publishEachHandler, publishHandler } from "./publish.ts";
 import { publishStreamHandler } from "./publish-stream.ts";
 import { replayHandler } from "./replay.ts";
 import { subscribeHandler } from "./subscribe.ts";
-import { unary } from "./unary.ts";
+import { unaryHandler } from "./unary.ts";
 
 /** Returns the service definition, with the messages of the most frequent rpcs left encoded. */
 export function eventServiceDefinition(): ServiceDefinition {
   const definition = serviceDefinition("EventService");
-  const served: Record<string, Method> = { ...definition };
+  const served: Record<string, RpcMethod> = { ...definition };
   for (const name of ["Publish", "PublishBatch", "PublishEach", "PublishStream", "Ack"]) {
     const method = definition[name];
     if (method === undefined) continue;
@@ -69,7 +69,7 @@ function bytesAsIs(message: object): Buffer {
 
 export function eventServiceHandlers(
   engine: GrpcEngine,
-  live: LiveCalls,
+  live: LongLivedCalls,
 ): UntypedServiceImplementation {
   const { events, encoded } = engine;
   return {
@@ -87,29 +87,29 @@ export function eventServiceHandlers(
 
 function pendingHandlers(events: EventsApi): UntypedServiceImplementation {
   return {
-    Cancel: unary(async (request: CancelRequest): Promise<CancelResponse> => {
+    Cancel: unaryHandler(async (request: CancelRequest): Promise<CancelResponse> => {
       const cancelled = await events.cancelEvents(eventSelector(request));
-      return { cancelled_count: cancelled.changed, ...changedCounts(cancelled) };
+      return { cancelled_count: cancelled.changed, ...changedEventsToCounts(cancelled) };
     }),
-    Reschedule: unary(async (request: RescheduleRequest): Promise<RescheduleResponse> => {
+    Reschedule: unaryHandler(async (request: RescheduleRequest): Promise<RescheduleResponse> => {
       const moved = await events.rescheduleEvents(eventSelector(request), request.schedule_ts);
-      return { rescheduled_count: moved.changed, ...changedCounts(moved) };
+      return { rescheduled_count: moved.changed, ...changedEventsToCounts(moved) };
     }),
-    ListPending: unary(async (request: ListPendingRequest): Promise<ListPendingResponse> => {
+    ListPending: unaryHandler(async (request: ListPendingRequest): Promise<ListPendingResponse> => {
       const page = await events.listPending({
         topic: request.topic,
-        ...whenSet("from", request.from_ts),
-        ...whenSet("to", request.to_ts),
-        ...whenSet("limit", request.limit),
-        ...whenSet("after", request.page_token),
+        ...fieldIfSet("from", request.from_ts),
+        ...fieldIfSet("to", request.to_ts),
+        ...fieldIfSet("limit", request.limit),
+        ...fieldIfSet("after", request.page_token),
       });
       return { events: page.items.map(eventMessage), next_page_token: page.next ?? "" };
     }),
-    GetEvent: unary(async (request: GetEventRequest) => {
+    GetEvent: unaryHandler(async (request: GetEventRequest) => {
       const event = await events.get(request.topic, request.message_id);
       return event === undefined ? noEvent(request) : eventMessage(event);
     }),
-    GetEventState: unary(async (request: GetEventRequest) => {
+    GetEventState: unaryHandler(async (request: GetEventRequest) => {
       const state = await events.eventState(request.topic, request.message_id);
       return state === undefined ? noEvent(request) : { state };
     }),
@@ -123,22 +123,22 @@ function noEvent(request: GetEventRequest): never {
 
 function deadLetterHandlers(events: EventsApi): UntypedServiceImplementation {
   return {
-    ListDeadLetters: unary(
+    ListDeadLetters: unaryHandler(
       async (request: ListDeadLettersRequest): Promise<ListDeadLettersResponse> => {
         const page = await events.listDeadLetters({
           topic: request.topic,
-          ...whenSet("group", request.consumer_group),
-          ...whenSet("limit", request.limit),
-          ...whenSet("after", request.page_token),
+          ...fieldIfSet("group", request.consumer_group),
+          ...fieldIfSet("limit", request.limit),
+          ...fieldIfSet("after", request.page_token),
         });
         const letters = page.items.map(deadLetterMessage);
         return { dead_letters: letters, next_page_token: page.next ?? "" };
       },
     ),
-    RedriveDeadLetters: unary(async (request: RedriveDeadLettersRequest) => ({
+    RedriveDeadLetters: unaryHandler(async (request: RedriveDeadLettersRequest) => ({
       redriven_count: await events.redriveDeadLetters(deadLetterSelector(request)),
     })),
-    PurgeDeadLetters: unary(async (request: PurgeDeadLettersRequest) => ({
+    PurgeDeadLetters: unaryHandler(async (request: PurgeDeadLettersRequest) => ({
       purged_count: await events.purgeDeadLetters(deadLetterSelector(request)),
     })),
   };
@@ -159,7 +159,7 @@ function deadLetterSelector(request: PurgeDeadLettersRequest): DeadLetterSelecto
   const { topic, message_ids: ids } = request;
   return {
     topic,
-    ...whenSet("group", request.consumer_group),
+    ...fieldIfSet("group", request.consumer_group),
     ...(ids.length === 0 ? {} : { ids }),
   };
 }

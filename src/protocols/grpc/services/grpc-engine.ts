@@ -9,13 +9,13 @@ import type { Limits } from "../../../engine/limits/limits.ts";
 import type { QueryService } from "../../../engine/series/statements/query-service.ts";
 import type { SeriesStreams } from "../../../engine/series/standing/series-streams.ts";
 import type { SeriesWriteService } from "../../../engine/series/results/write-service.ts";
-import type { DataDatabase } from "./data-operations.ts";
+import type { DataServiceBackend } from "./data-operations.ts";
 import type { ItemLimit } from "../../../engine/operations/item-limit.ts";
 import type { OtherShards } from "../../../engine/parts/other-shards.ts";
 
 export interface GrpcEngine extends ItemLimit {
   /** The keys, ordered maps and namespaces. If omitted, DataService is not served. */
-  readonly data?: DataDatabase;
+  readonly data?: DataServiceBackend;
   /** Opens a session for interactive transactions. If omitted, Transact is unimplemented. */
   converse?(): LibrarySession;
   readonly shards?: Pick<OtherShards, "locator"> | undefined;

@@ -1,7 +1,7 @@
 /** The standard health service of gRPC (grpc.health.v1), for probes. */
 import { status as codes } from "@grpc/grpc-js";
 import type { Server, ServerUnaryCall, ServerWritableStream, sendUnaryData } from "@grpc/grpc-js";
-import { serviceOf } from "../messages/proto-file.ts";
+import { serviceByFullName } from "../messages/proto-file.ts";
 
 export type HealthStatus = "SERVING" | "NOT_SERVING";
 
@@ -10,7 +10,7 @@ interface HealthRequest {
 }
 
 /** Reports the status of the named services. The name "" stands for the whole server. */
-export class Health {
+export class HealthService {
   readonly #names: ReadonlySet<string>;
   readonly #watchers = new Set<() => void>();
   #status: HealthStatus = "SERVING";
@@ -26,7 +26,7 @@ export class Health {
   }
 
   addTo(server: Server): void {
-    server.addService(serviceOf("grpc.health.v1.Health"), {
+    server.addService(serviceByFullName("grpc.health.v1.Health"), {
       Check: ({ request }: ServerUnaryCall<HealthRequest, object>, done: sendUnaryData<object>) => {
         if (this.#names.has(request.service)) done(null, { status: this.#status });
         else done({ code: codes.NOT_FOUND, details: `No service ${request.service}` });

@@ -2,11 +2,11 @@
 import type { ServerDuplexStream, ServerWritableStream, status } from "@grpc/grpc-js";
 
 /** A call with a stream of responses. */
-export type LiveCall<Request, Response> =
+export type StreamingCall<Request, Response> =
   | ServerDuplexStream<Request, Response>
   | ServerWritableStream<Request, Response>;
 
-export class LiveCalls {
+export class LongLivedCalls {
   readonly #ends = new Set<(reason: string) => void>();
   #draining = false;
 
@@ -35,7 +35,7 @@ export interface CallFailure {
 }
 
 /** Ends a streaming call with a status that is not OK. */
-export function failCall(call: LiveCall<unknown, unknown>, failure: CallFailure): void {
+export function failCall(call: StreamingCall<unknown, unknown>, failure: CallFailure): void {
   // The call's own "error" listener sends the failure as the call's status.
   if (!call.cancelled && !call.writableEnded) call.emit("error", failure);
 }

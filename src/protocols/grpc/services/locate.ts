@@ -12,15 +12,15 @@ import { DataArguments } from "../messages/data-arguments.ts";
 import { decodeData, encodeData } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
-import { namespaceOf } from "./data-operations.ts";
+import { requestNamespace } from "./data-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import { callerOf } from "./namespace-handlers.ts";
-import { unary } from "./unary.ts";
+import { authenticateCaller } from "./namespace-handlers.ts";
+import { unaryHandler } from "./unary.ts";
 
 export function locateHandler(engine: GrpcEngine): handleUnaryCall<DataRequest, DataValueMessage> {
   return (call, callback) => {
-    const serve = unary(async ({ arguments: args }: DataRequest) => {
-      const account = callerOf(engine, call);
+    const serve = unaryHandler(async ({ arguments: args }: DataRequest) => {
+      const account = authenticateCaller(engine, call);
       if (args.length > LOCATE_TARGETS_MAX) {
         throw invalidArgument(
           "Number of Locate arguments",
@@ -45,7 +45,7 @@ function allowed(
   const given = new DataArguments("Locate", list?.values.map((each) => decodeData(each)) ?? []);
   const kind = given.word(0, locateTargetKinds);
   const name = given.text(2);
-  const namespace = namespaceOf({ namespace: given.text(1) }, account);
+  const namespace = requestNamespace({ namespace: given.text(1) }, account);
   const access = account?.access;
   if (access?.isUnrestricted === false) {
     const use = { key: toBinaryString(name), reads: false, writes: false };

@@ -5,7 +5,7 @@ import { serveDatabase } from "../../../../test/support/grpc-database.ts";
 
 const names = { isCommand: () => true, isCategory: () => true };
 
-test("inCalledNamespace applies the user's current rules to each call", async (t) => {
+test("dispatchByNamespace applies the user's current rules to each call", async (t) => {
   const { database, remote, events, caller } = await serveDatabase(t);
   await database.namespaces.create("shop");
   const shop = remote.namespace("shop").events;
@@ -25,7 +25,7 @@ test("inCalledNamespace applies the user's current rules to each call", async (t
   assert.equal((await shop.publish(event)).duplicate, true);
 });
 
-test("inCalledNamespace lists only the topics that the user may read", async (t) => {
+test("dispatchByNamespace lists only the topics that the user may read", async (t) => {
   const { database, connectAs, address } = await serveDatabase(t);
   for (const topic of ["mail", "secret"]) {
     await database.events.publish({ topic, id: "1", at: 1, payload: "x" });

@@ -15,25 +15,25 @@ import { homeNamespace } from "../../../engine/auth/namespace-access.ts";
 import { auditedEvents } from "../../../engine/operations/noted-events.ts";
 import type { Account } from "../../../engine/auth/users.ts";
 import { globalNamespace } from "../../../engine/common/session-namespace.ts";
-import { statusOf } from "../messages/grpc-status.ts";
+import { toGrpcStatus } from "../messages/grpc-status.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 
-export const namespaceMetadata = "cronos-namespace";
+export const namespaceHeader = "cronos-namespace";
 
 /** The maximum number of cached handler sets. */
-const KEPT_MAX = 1000;
+const CACHED_HANDLERS_MAX = 1000;
 
 /** Returns the namespace in a call's metadata, or the caller's home if there is none. */
-export function calledNamespace(metadata: Metadata, caller: Account | undefined): string {
-  const [name = ""] = metadata.get(namespaceMetadata);
+export function namespaceFromMetadata(metadata: Metadata, caller: Account | undefined): string {
+  const [name = ""] = metadata.get(namespaceHeader);
   return name === "" ? homeNamespace(caller?.access) : String(name);
 }
 
 type Caller = Pick<ServerUnaryCall<unknown, unknown>, "metadata" | "getPeer">;
 
 /** Returns the caller's account, or undefined on a server without users. Throws UNAUTHENTICATED. */
-export function callerOf(engine: GrpcEngine, call: Caller): Account | undefined {
+export function authenticateCaller(engine: GrpcEngine, call: Caller): Account | undefined {
   const { users } = engine;
   const [first] = call.metadata.get("authorization");
   const header = first === undefined ? undefined : String(first);
@@ -44,7 +44,7 @@ export function callerOf(engine: GrpcEngine, call: Caller): Account | undefined 
  * Returns handlers that run each call in its namespace and with its user's permissions. `make`
  * creates the underlying handlers from an engine that is restricted accordingly.
  */
-export function inCalledNamespace(
+export function dispatchByNamespace(
   engine: GrpcEngine,
   make: (engine: GrpcEngine) => UntypedServiceImplementation,
 ): UntypedServiceImplementation {
@@ -52,9 +52,9 @@ export function inCalledNamespace(
   const kept = new Map<string, UntypedServiceImplementation>();
   const owners = new Map<string, Account | undefined>();
   const handlersOf = (call: Caller, isNoted: boolean): UntypedServiceImplementation => {
-    const account = callerOf(engine, call);
+    const account = authenticateCaller(engine, call);
     const isFree = account === undefined || (account.access.isUnrestricted && !isNoted);
-    const namespace = calledNamespace(call.metadata, account);
+    const namespace = namespaceFromMetadata(call.metadata, account);
     if (isFree && (namespace === globalNamespace.name || engine.eventsOf === undefined)) {
       return open;
     }
@@ -65,7 +65,7 @@ export function inCalledNamespace(
       const changes = isNoted ? engine.users?.changes : undefined;
       const noting = account && changes && { changes, actor: account, namespace };
       handlers = make(noting ? { ...parts, events: auditedEvents(parts.events, noting) } : parts);
-      if (kept.size >= KEPT_MAX) kept.clear();
+      if (kept.size >= CACHED_HANDLERS_MAX) kept.clear();
       kept.set(key, handlers);
       owners.set(key, isFree ? undefined : account);
     }
@@ -80,8 +80,8 @@ export function inCalledNamespace(
         handlers = handlersOf(call, isNoted);
       } catch (thrown) {
         const [callback] = rest;
-        if (typeof callback === "function") callback(statusOf(thrown));
-        else call.emit("error", statusOf(thrown));
+        if (typeof callback === "function") callback(toGrpcStatus(thrown));
+        else call.emit("error", toGrpcStatus(thrown));
         return;
       }
       Reflect.apply(handlerIn(handlers, name), undefined, [call, ...rest]);

@@ -7,7 +7,7 @@ import { RealClock } from "../../../ports/real-clock.ts";
 import { listenGrpc } from "../listen.ts";
 import type { CallObservation } from "./open-call.ts";
 
-test("openCalls() reports the outcome of each call once", async (t) => {
+test("callTrackingInterceptor() reports the outcome of each call once", async (t) => {
   const events = new FakeEncodedEvents();
   const seen: CallObservation[] = [];
   const engine = { events, encoded: events };

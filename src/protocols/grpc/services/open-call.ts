@@ -25,9 +25,9 @@ import type { InteractiveTransaction } from "../../../shard/interactive.ts";
 import { abortIfPermissionsLost } from "../../clients.ts";
 import type { Client, Clients, ConsumedTopic } from "../../clients.ts";
 import { CallLimits } from "./call-limits.ts";
-import { statusOf } from "../messages/grpc-status.ts";
-import { calledNamespace } from "./namespace-handlers.ts";
-import { requestWrites } from "./request-writes.ts";
+import { toGrpcStatus } from "../messages/grpc-status.ts";
+import { namespaceFromMetadata } from "./namespace-handlers.ts";
+import { isWriteRequest } from "./request-writes.ts";
 
 export interface CallObservation {
   /** The name of the rpc, such as "Publish". */
@@ -40,7 +40,7 @@ export interface CallObservation {
   readonly durationMs: number;
 }
 
-export interface OpenCallOptions {
+export interface CallTrackingOptions {
   readonly clock: Clock;
   readonly clients: Clients;
   /** The users and their permissions. If omitted, every client has all permissions. */
@@ -56,7 +56,7 @@ type SentStatus = Parameters<ServerInterceptingCall["sendStatus"]>[0];
 type InnerCall = Parameters<ServerInterceptor>[1];
 
 /** The session that holds a call's open transaction. */
-interface Holder {
+interface TransactionHolder {
   readonly transaction: InteractiveTransaction | undefined;
   belongsTo(owner: string): void;
 }
@@ -64,10 +64,10 @@ interface Holder {
 /**
  * The Transact calls, keyed by their metadata object, which is all that handlers can find them by.
  */
-const byMetadata = new WeakMap<Metadata, OpenCall>();
+const byMetadata = new WeakMap<Metadata, TrackedCall>();
 
 /** Links a call to its session, so that the client list shows the session's transaction. */
-export function holdsTransaction(metadata: Metadata, holder: Holder): void {
+export function attachTransactionHolder(metadata: Metadata, holder: TransactionHolder): void {
   const call = byMetadata.get(metadata);
   if (call === undefined) return;
   call.holder = holder;
@@ -75,15 +75,15 @@ export function holdsTransaction(metadata: Metadata, holder: Holder): void {
 }
 
 /** Returns an interceptor that registers each call as a client. */
-export function openCalls(options: OpenCallOptions): ServerInterceptor {
-  return ({ path }, call) => new OpenCall(path, call, options);
+export function callTrackingInterceptor(options: CallTrackingOptions): ServerInterceptor {
+  return ({ path }, call) => new TrackedCall(path, call, options);
 }
 
-class OpenCall extends ServerInterceptingCall implements Client {
+class TrackedCall extends ServerInterceptingCall implements Client {
   readonly id: number;
   readonly protocol = "grpc";
   readonly isSubscribed = false;
-  holder: Holder | undefined;
+  holder: TransactionHolder | undefined;
   readonly #method: string;
   /** Whether this is a health or reflection call. Such calls are never paused. */
   readonly #isAboutServer: boolean;
@@ -91,7 +91,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
    * Whether this is a DataService call, whose namespace is in the request rather than the metadata.
    */
   readonly #isAboutData: boolean;
-  readonly #options: OpenCallOptions;
+  readonly #options: CallTrackingOptions;
   readonly #startedAt: number;
   #calledWith: Metadata | undefined;
   #handler: Listener | undefined;
@@ -101,10 +101,10 @@ class OpenCall extends ServerInterceptingCall implements Client {
   /** The latest decoded request. In Transact, each request is a different operation. */
   #last: object | undefined;
   /** Whether a request is waiting for its response. */
-  #isAsking = false;
+  #awaitsResponse = false;
   #isOver = false;
 
-  constructor(path: string, call: InnerCall, options: OpenCallOptions) {
+  constructor(path: string, call: InnerCall, options: CallTrackingOptions) {
     super(call);
     this.#method = path.slice(path.lastIndexOf("/") + 1);
     this.#isAboutServer = path.startsWith("/grpc.");
@@ -127,20 +127,20 @@ class OpenCall extends ServerInterceptingCall implements Client {
       onReceiveMessage: (message: unknown) => this.#received(handler, message),
       onReceiveHalfClose: () => this.#afterPause(() => handler.onReceiveHalfClose()),
       onCancel: () => {
-        this.#over(status.CANCELLED, "Cancelled by the client");
+        this.#finish(status.CANCELLED, "Cancelled by the client");
         this.#cancel();
       },
     });
   }
 
   override sendMessage(message: unknown, callback: () => void): void {
-    this.#isAsking = false;
+    this.#awaitsResponse = false;
     if (!this.#isOver) super.sendMessage(message, callback);
   }
 
   override sendStatus(sent: SentStatus): void {
     if (this.#isOver) return;
-    this.#over(sent.code ?? status.OK, sent.details ?? "");
+    this.#finish(sent.code ?? status.OK, sent.details ?? "");
     super.sendStatus(sent);
   }
 
@@ -166,9 +166,9 @@ class OpenCall extends ServerInterceptingCall implements Client {
   }
 
   get consumes(): readonly ConsumedTopic[] {
-    const topic = this.#said("topic");
+    const topic = this.#requestField("topic");
     if (this.#method !== "Subscribe" || topic === undefined) return [];
-    return [{ topic, group: this.#said("consumer_group") }];
+    return [{ topic, group: this.#requestField("consumer_group") }];
   }
 
   get facts(): Readonly<Record<string, string>> {
@@ -176,7 +176,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
   }
 
   isBlocked(isHeld: boolean): boolean {
-    return isHeld && this.#isAsking && requestWrites(this.#method, this.#last);
+    return isHeld && this.#awaitsResponse && isWriteRequest(this.#method, this.#last);
   }
 
   end(): void {
@@ -190,7 +190,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
       this.#endWith(status.UNAUTHENTICATED, "These credentials are no longer valid");
     } else if (hasLostPermission(change, this.#needs)) {
       this.#endWith(status.PERMISSION_DENIED, "User no longer has permission for this call");
-    } else if (this.#isToBeginAnew(change)) {
+    } else if (this.#mustRestart(change)) {
       this.#endWith(status.UNAVAILABLE, "Permissions of the user have changed: call again");
     } else {
       abortIfPermissionsLost(this.transaction, change);
@@ -199,7 +199,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
 
   /** The permissions that the call needs until it ends. */
   get #needs(): readonly AccessRequest[] {
-    const topic = this.#said("topic") ?? "";
+    const topic = this.#requestField("topic") ?? "";
     switch (this.#method) {
       case "Subscribe":
         return consumerAccessRequests(topic, this.#namespace);
@@ -217,7 +217,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
    * at its start. This applies to watches, and to the publish streams of unrestricted users, which
    * skip the per-message check.
    */
-  #isToBeginAnew(change: UserChange): boolean {
+  #mustRestart(change: UserChange): boolean {
     if (/^Watch(?:Map|Documents)$/.test(this.#method)) return !keepsAllPermissions(change);
     return this.#method === "PublishStream" && new Access(change.before).isUnrestricted;
   }
@@ -229,11 +229,11 @@ class OpenCall extends ServerInterceptingCall implements Client {
 
   get #namespace(): string {
     if (this.#calledWith === undefined) return "";
-    return calledNamespace(this.#calledWith, this.#options.users?.find(this.userName));
+    return namespaceFromMetadata(this.#calledWith, this.#options.users?.find(this.userName));
   }
 
   /** Returns a field of the first request, if it is a non-empty string. */
-  #said(field: string): string | undefined {
+  #requestField(field: string): string | undefined {
     const value: unknown = this.#request && Reflect.get(this.#request, field);
     return typeof value === "string" && value !== "" ? value : undefined;
   }
@@ -245,11 +245,11 @@ class OpenCall extends ServerInterceptingCall implements Client {
       this.#request = this.#request ?? message;
       this.#last = message;
     }
-    this.#isAsking = true;
+    this.#awaitsResponse = true;
     try {
       this.#limits?.received(message as object);
     } catch (error) {
-      this.sendStatus(statusOf(error));
+      this.sendStatus(toGrpcStatus(error));
       this.#cancel();
       return;
     }
@@ -281,14 +281,14 @@ class OpenCall extends ServerInterceptingCall implements Client {
     const resume = (): void => {
       if (!this.#isOver) pass();
     };
-    known.then(resume, (error: unknown) => this.sendStatus(statusOf(error)));
+    known.then(resume, (error: unknown) => this.sendStatus(toGrpcStatus(error)));
   }
 
   /** Calls `pass` immediately, or after CLIENT PAUSE ends if the pause applies to this request. */
   #afterPause(pass: () => void): void {
     const { pause } = this.#options.clients;
     if (this.#isAboutServer || !pause.isOn) return pass();
-    const over = pause.holds(requestWrites(this.#method, this.#last));
+    const over = pause.holds(isWriteRequest(this.#method, this.#last));
     if (over === undefined) pass();
     else void over.then(pass);
   }
@@ -307,7 +307,7 @@ class OpenCall extends ServerInterceptingCall implements Client {
     handler?.onCancel();
   }
 
-  #over(code: status, details: string): void {
+  #finish(code: status, details: string): void {
     if (this.#isOver) return;
     this.#isOver = true;
     this.#limits?.end();

@@ -5,7 +5,7 @@ import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { until } from "../../../../test/support/until.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 
-test("answerInOrder responds in request order, whatever the order of completion", async (t) => {
+test("respondInOrder responds in request order, whatever the order of completion", async (t) => {
   const { caller, events } = await serveFakeEvents(t);
   const random = new SeededRandom(7);
   events.settleEncoded = async (deliveryId) => {
@@ -23,7 +23,7 @@ test("answerInOrder responds in request order, whatever the order of completion"
   assert.deepEqual(answers, [...Array(1000).keys()]);
 });
 
-test("answerInOrder stops reading while too many requests are in flight", async (t) => {
+test("respondInOrder stops reading while too many requests are in flight", async (t) => {
   const { caller, events } = await serveFakeEvents(t);
   const waiting: (() => void)[] = [];
   let most = 0;
@@ -51,7 +51,7 @@ test("answerInOrder stops reading while too many requests are in flight", async 
   assert.ok(most <= 1024, String(most));
 });
 
-test("answerInOrder drops the responses of a cancelled call", async (t) => {
+test("respondInOrder drops the responses of a cancelled call", async (t) => {
   const { caller, events } = await serveFakeEvents(t);
   const waiting: (() => void)[] = [];
   events.settleEncoded = () => new Promise((resolve) => waiting.push(() => resolve(1)));

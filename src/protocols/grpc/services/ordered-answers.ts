@@ -13,10 +13,10 @@ import type { ServerDuplexStream } from "@grpc/grpc-js";
 import { nextTurn } from "../../../ports/machine-time.ts";
 import { inThisTrace } from "../../../ports/tracing.ts";
 import { failCall } from "./live-calls.ts";
-import type { CallFailure, LiveCalls } from "./live-calls.ts";
+import type { CallFailure, LongLivedCalls } from "./live-calls.ts";
 
-export interface AnswerOptions {
-  readonly live: LiveCalls;
+export interface OrderedResponseOptions {
+  readonly live: LongLivedCalls;
   /** Reading pauses when this many requests, or `bytesMax` bytes of requests, are in flight. */
   readonly requestsMax: number;
   readonly bytesMax: number;
@@ -33,11 +33,11 @@ interface Slot {
 }
 
 /** Reads requests from `call` until the client ends the stream, and responds to them in order. */
-export function answerInOrder(
+export function respondInOrder(
   call: ServerDuplexStream<Buffer, Buffer>,
-  options: AnswerOptions,
+  options: OrderedResponseOptions,
 ): void {
-  const answers = new OrderedAnswers(call, options);
+  const answers = new OrderedResponses(call, options);
   call.on(
     "data",
     inThisTrace((request: Buffer) => answers.serve(request)),
@@ -50,9 +50,9 @@ export function answerInOrder(
   call.once("close", forget);
 }
 
-class OrderedAnswers {
+class OrderedResponses {
   readonly #call: ServerDuplexStream<Buffer, Buffer>;
-  readonly #options: AnswerOptions;
+  readonly #options: OrderedResponseOptions;
   /** The head of the linked list of requests whose responses have not been written. */
   #oldest: Slot | undefined;
   #newest: Slot | undefined;
@@ -65,7 +65,7 @@ class OrderedAnswers {
   #failure: CallFailure | undefined;
   #willWrite = false;
 
-  constructor(call: ServerDuplexStream<Buffer, Buffer>, options: AnswerOptions) {
+  constructor(call: ServerDuplexStream<Buffer, Buffer>, options: OrderedResponseOptions) {
     this.#call = call;
     this.#options = options;
   }

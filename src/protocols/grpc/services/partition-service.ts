@@ -8,7 +8,7 @@ import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { AdminApi } from "../../../engine/admin/admin-api.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { EventsApi, PartitionInfo } from "../../../engine/events/events-api.ts";
-import { partitionMessage, whenSet } from "../messages/convert-messages.ts";
+import { partitionMessage, fieldIfSet } from "../messages/convert-messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import type {
   CompactRequest,
@@ -22,30 +22,34 @@ import type {
   SchedulerStatusMessage,
   WALStatusMessage,
 } from "../messages/messages.ts";
-import { outcome, unary } from "./unary.ts";
+import { unaryHandlerWithOutcome, unaryHandler } from "./unary.ts";
 
 const hourMs = 3_600_000;
 
 export function partitionServiceHandlers(engine: GrpcEngine): UntypedServiceImplementation {
   const { events, admin } = engine;
   return {
-    GetPartition: unary((request: GetPartitionRequest) => getPartition(engine, request)),
-    ListPartitions: unary(async (request: ListPartitionsRequest) => {
-      const partitions = await events.listPartitions(whenSet("topic", request.topic).topic);
-      return { partitions: await onThisNode(admin, partitions) };
+    GetPartition: unaryHandler((request: GetPartitionRequest) => getPartition(engine, request)),
+    ListPartitions: unaryHandler(async (request: ListPartitionsRequest) => {
+      const partitions = await events.listPartitions(fieldIfSet("topic", request.topic).topic);
+      return { partitions: await withNodeDetails(admin, partitions) };
     }),
-    GetSchedulerStatus: unary((request: GetSchedulerStatusRequest) => {
+    GetSchedulerStatus: unaryHandler((request: GetSchedulerStatusRequest) => {
       return schedulerStatus(engine, request);
     }),
-    RunRetention: outcome((request: RetentionRequest) => runRetention(events, request)),
+    RunRetention: unaryHandlerWithOutcome((request: RetentionRequest) =>
+      runRetention(events, request),
+    ),
     ...(admin === undefined ? {} : logHandlers(admin)),
   };
 }
 
 function logHandlers(admin: AdminApi): UntypedServiceImplementation {
   return {
-    GetWALStatus: unary((request: GetWALStatusRequest) => walStatus(admin, request.partition_id)),
-    Compact: outcome(async (request: CompactRequest) => {
+    GetWALStatus: unaryHandler((request: GetWALStatusRequest) =>
+      walStatus(admin, request.partition_id),
+    ),
+    Compact: unaryHandlerWithOutcome(async (request: CompactRequest) => {
       const nothing = { segmentsRemoved: 0, bytesFreed: 0 };
       const result = request.force ? await admin.compact() : nothing;
       return { segments_compacted: result.segmentsRemoved, bytes_reclaimed: result.bytesFreed };
@@ -57,9 +61,12 @@ async function getPartition(
   { events, admin }: GrpcEngine,
   { partition_id: partition, topic }: GetPartitionRequest,
 ): Promise<PartitionInfoMessage> {
-  const all = await events.listPartitions(whenSet("topic", topic).topic);
+  const all = await events.listPartitions(fieldIfSet("topic", topic).topic);
   const found = all.filter((info) => info.partition === partition);
-  const [message] = await onThisNode(admin, topic === "" ? [together(found)].flat() : found);
+  const [message] = await withNodeDetails(
+    admin,
+    topic === "" ? [mergePartitions(found)].flat() : found,
+  );
   if (message !== undefined) return message;
   const where = topic === "" ? "" : ` of topic ${topic}`;
   throw new CronosError("NOT_FOUND", `Get partition ${partition}${where}: there is none`);
@@ -69,7 +76,7 @@ async function getPartition(
  * Merges the partitions of several topics into one, with the widest offset range and the total
  * size.
  */
-function together(partitions: readonly PartitionInfo[]): PartitionInfo | [] {
+function mergePartitions(partitions: readonly PartitionInfo[]): PartitionInfo | [] {
   const [first, ...others] = partitions;
   if (first === undefined) return [];
   return others.reduce(
@@ -85,7 +92,7 @@ function together(partitions: readonly PartitionInfo[]): PartitionInfo | [] {
   );
 }
 
-async function onThisNode(
+async function withNodeDetails(
   admin: AdminApi | undefined,
   partitions: readonly PartitionInfo[],
 ): Promise<PartitionInfoMessage[]> {
@@ -138,10 +145,10 @@ async function runRetention(
   const maxAgeMs = request.max_age_ms === 0 ? request.max_age_hours * hourMs : request.max_age_ms;
   const result = await events.runRetention({
     ...(request.partition_id === -1 ? {} : { partition: request.partition_id }),
-    ...whenSet("topic", request.topic),
-    ...whenSet("maxAgeMs", maxAgeMs),
-    ...whenSet("maxBytes", request.max_size_bytes),
-    ...whenSet("minOffset", request.min_offset),
+    ...fieldIfSet("topic", request.topic),
+    ...fieldIfSet("maxAgeMs", maxAgeMs),
+    ...fieldIfSet("maxBytes", request.max_size_bytes),
+    ...fieldIfSet("minOffset", request.min_offset),
   });
   return {
     segments_deleted: 0,

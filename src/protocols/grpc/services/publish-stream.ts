@@ -13,9 +13,9 @@ import {
   encodeBatchResponse,
   encodeReceipts,
 } from "../messages/encode-response.ts";
-import { admitIn } from "./call-limits.ts";
-import type { LiveCalls } from "./live-calls.ts";
-import { answerInOrder } from "./ordered-answers.ts";
+import { admitRequest } from "./call-limits.ts";
+import type { LongLivedCalls } from "./live-calls.ts";
+import { respondInOrder } from "./ordered-answers.ts";
 import { readRequestId } from "../messages/read-request.ts";
 
 /**
@@ -26,10 +26,10 @@ const inFlight = { requestsMax: 1024, bytesMax: 16 * 1024 * 1024 };
 /** Serves EventService.PublishStream. */
 export function publishStreamHandler(
   events: Pick<EncodedEventsApi, "publishBatchEncoded">,
-  live: LiveCalls,
+  live: LongLivedCalls,
 ): (call: ServerDuplexStream<Buffer, Buffer>) => void {
   return (call) =>
-    answerInOrder(call, {
+    respondInOrder(call, {
       ...inFlight,
       live,
       serve: (request) => publish(events, request, call.metadata),
@@ -45,7 +45,7 @@ async function publish(
   let requestId = 0;
   try {
     requestId = readRequestId(request);
-    admitIn(metadata, request);
+    admitRequest(metadata, request);
     return encodeBatchResponse(await events.publishBatchEncoded(request), requestId);
   } catch (thrown) {
     return encodeBatchFailure(toCronosError(thrown), requestId);

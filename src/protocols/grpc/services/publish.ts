@@ -7,11 +7,11 @@ import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts"
 import {
   encodeBatchFailure,
   encodeBatchResponse,
-  encodeEachResponse,
+  encodePublishEachResponse,
   encodePublishFailure,
   encodePublishResponse,
 } from "../messages/encode-response.ts";
-import { requestError, statusOf } from "../messages/grpc-status.ts";
+import { requestErrorOrRethrow, toGrpcStatus } from "../messages/grpc-status.ts";
 import { readPublishRequest } from "../messages/read-request.ts";
 
 type RawHandler = handleUnaryCall<Buffer, Buffer>;
@@ -39,12 +39,14 @@ export function publishEachHandler(
   events: Pick<EncodedEventsApi, "publishBatchEncoded">,
 ): RawHandler {
   const serve = async (request: Buffer): Promise<Buffer> => {
-    return encodeEachResponse(await events.publishBatchEncoded(request, { withReceipts: true }));
+    return encodePublishEachResponse(
+      await events.publishBatchEncoded(request, { withReceipts: true }),
+    );
   };
   return ({ request }, callback) => {
     serve(request).then(
       (response) => callback(null, response),
-      (thrown: unknown) => callback(statusOf(thrown)),
+      (thrown: unknown) => callback(toGrpcStatus(thrown)),
     );
   };
 }
@@ -59,9 +61,9 @@ function rawUnary(
   return (call, callback) => {
     const fail = (thrown: unknown): void => {
       try {
-        callback(null, encodeFailure(requestError(thrown)));
+        callback(null, encodeFailure(requestErrorOrRethrow(thrown)));
       } catch (notTheRequest) {
-        callback(statusOf(notTheRequest));
+        callback(toGrpcStatus(notTheRequest));
       }
     };
     let answer: Promise<Buffer>;

@@ -5,15 +5,17 @@ import { nextOf } from "../../../../test/support/grpc-caller.ts";
 import { serveFakeEvents } from "../../../../test/support/grpc-fixture.ts";
 import { must } from "../../../base/assert.ts";
 import { fileDescriptors } from "../messages/file-descriptors.ts";
-import { serviceOf } from "../messages/proto-file.ts";
-import { reflectionAnswer } from "./reflection.ts";
+import { serviceByFullName } from "../messages/proto-file.ts";
+import { reflectionResponse } from "./reflection.ts";
 
 const services = ["cronos_db.EventService"];
 const ownFile = "cronos_db.proto";
 
 test("reflection is served under both of its names", async (t) => {
   const { caller } = await serveFakeEvents(t);
-  const method = must(serviceOf("grpc.reflection.v1.ServerReflection")["ServerReflectionInfo"]);
+  const method = must(
+    serviceByFullName("grpc.reflection.v1.ServerReflection")["ServerReflectionInfo"],
+  );
   for (const version of ["v1", "v1alpha"]) {
     const path = method.path.replace(".v1.", `.${version}.`);
     const stream = caller.streamOf({ ...method, path });
@@ -51,13 +53,13 @@ const symbols = [
 
 for (const [symbol, file] of symbols) {
   test(`reflectionAnswer() finds the file of ${JSON.stringify(symbol)}: ${file}`, () => {
-    const answer = reflectionAnswer({ file_containing_symbol: symbol }, services);
+    const answer = reflectionResponse({ file_containing_symbol: symbol }, services);
     assert.deepEqual(answer, file === undefined ? missing(answer) : withFile(answer, file));
   });
 }
 
 test("reflectionAnswer() returns files by name, and finds no extensions", () => {
-  const byName = reflectionAnswer({ file_by_filename: ownFile }, services);
+  const byName = reflectionResponse({ file_by_filename: ownFile }, services);
   assert.deepEqual(byName, withFile(byName, ownFile));
   for (const request of [
     { file_by_filename: "other.proto" },
@@ -65,7 +67,7 @@ test("reflectionAnswer() returns files by name, and finds no extensions", () => 
     { file_containing_extension: { containing_type: "cronos_db.Event" } },
     {},
   ]) {
-    const answer = reflectionAnswer(request, services);
+    const answer = reflectionResponse(request, services);
     assert.deepEqual(answer, missing(answer));
   }
 });

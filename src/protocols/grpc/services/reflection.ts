@@ -5,7 +5,7 @@
 import { status as codes } from "@grpc/grpc-js";
 import type { Server, ServerDuplexStream } from "@grpc/grpc-js";
 import { fileDescriptors } from "../messages/file-descriptors.ts";
-import { findDefinition, serviceOf } from "../messages/proto-file.ts";
+import { findDefinition, serviceByFullName } from "../messages/proto-file.ts";
 
 /** A ServerReflectionRequest. Apart from `host`, exactly one field is set. */
 export interface ReflectionRequest {
@@ -22,10 +22,10 @@ const methodName = "ServerReflectionInfo";
 
 /** Adds the reflection service for the services with these names. */
 export function addReflection(server: Server, services: readonly string[]): void {
-  const { [methodName]: method } = serviceOf(serviceName);
+  const { [methodName]: method } = serviceByFullName(serviceName);
   if (method === undefined) return;
   const handler = (call: ServerDuplexStream<ReflectionRequest, object>): void => {
-    call.on("data", (request) => call.write(reflectionAnswer(request, services)));
+    call.on("data", (request) => call.write(reflectionResponse(request, services)));
     call.on("end", () => call.end());
   };
   for (const version of ["v1", "v1alpha"]) {
@@ -34,7 +34,10 @@ export function addReflection(server: Server, services: readonly string[]): void
   }
 }
 
-export function reflectionAnswer(request: ReflectionRequest, services: readonly string[]): object {
+export function reflectionResponse(
+  request: ReflectionRequest,
+  services: readonly string[],
+): object {
   return { valid_host: request.host ?? "", original_request: request, ...found(request, services) };
 }
 
@@ -43,12 +46,12 @@ function found(request: ReflectionRequest, services: readonly string[]): object 
   if (request.list_services !== undefined) {
     return { list_services_response: { service: services.map((name) => ({ name })) } };
   }
-  if (file !== undefined) return fileAnswer(file, `file ${file}`);
-  if (symbol !== undefined) return fileAnswer(fileOf(symbol), `symbol ${symbol}`);
+  if (file !== undefined) return fileResponse(file, `file ${file}`);
+  if (symbol !== undefined) return fileResponse(fileOf(symbol), `symbol ${symbol}`);
   return notFound("extensions: there are none");
 }
 
-function fileAnswer(name: string | undefined, what: string): object {
+function fileResponse(name: string | undefined, what: string): object {
   const file = Object.entries(fileDescriptors).find(([each]) => each === name);
   if (file === undefined) return notFound(what);
   return { file_descriptor_response: { file_descriptor_proto: [Buffer.from(file[1], "base64")] } };

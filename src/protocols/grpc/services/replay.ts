@@ -2,20 +2,20 @@
 import type { ServerWritableStream } from "@grpc/grpc-js";
 import type { EncodedEvent, EncodedEventsApi } from "../../../engine/events/encoded-events.ts";
 import type { ReplayOptions } from "../../../engine/events/events-api.ts";
-import { whenSet } from "../messages/convert-messages.ts";
-import type { LiveCalls } from "./live-calls.ts";
+import { fieldIfSet } from "../messages/convert-messages.ts";
+import type { LongLivedCalls } from "./live-calls.ts";
 import type { ReplayRequest } from "../messages/messages.ts";
-import { serveParts } from "./serve-parts.ts";
+import { streamResponses } from "./serve-parts.ts";
 
 type ReplayCall = ServerWritableStream<ReplayRequest, EncodedEvent>;
 
 /** Serves EventService.Replay. */
 export function replayHandler(
   events: Pick<EncodedEventsApi, "replayEncoded">,
-  live: LiveCalls,
+  live: LongLivedCalls,
 ): (call: ReplayCall) => void {
   return (call) =>
-    serveParts(call, live, (stop) => ({
+    streamResponses(call, live, (stop) => ({
       // Open the replay inside the send loop, so that an invalid request becomes the call's status.
       [Symbol.asyncIterator]() {
         const replay = events.replayEncoded(replayOptions(call.request))[Symbol.asyncIterator]();
@@ -33,10 +33,10 @@ export function replayOptions(request: ReplayRequest): ReplayOptions {
   return {
     topic: request.topic,
     ...(partition === -1 ? {} : { partition }),
-    ...whenSet("from", request.start_ts),
-    ...whenSet("to", request.end_ts),
-    ...whenSet("startOffset", request.start_offset),
-    ...whenSet("count", request.count),
-    ...whenSet("speed", request.speed),
+    ...fieldIfSet("from", request.start_ts),
+    ...fieldIfSet("to", request.end_ts),
+    ...fieldIfSet("startOffset", request.start_offset),
+    ...fieldIfSet("count", request.count),
+    ...fieldIfSet("speed", request.speed),
   };
 }

@@ -6,19 +6,19 @@ import {
 import { isWritingQuery } from "../../../engine/operations/series-operations.ts";
 import type { DataRequest } from "../messages/messages.ts";
 import { operationOfRpc } from "../messages/rpc-operations.ts";
-import { queryOf } from "../messages/series-messages.ts";
+import { queryFromMessage } from "../messages/series-messages.ts";
 import type { QuerySeriesRequest } from "../messages/series-types.ts";
-import { checkedArguments } from "./bucket-operations.ts";
+import { checkedBsonArguments } from "./bucket-operations.ts";
 
-export function requestWrites(rpc: string, request: unknown): boolean {
+export function isWriteRequest(rpc: string, request: unknown): boolean {
   const operation = operationOfRpc(rpc, request);
   try {
     if (rpc === "QuerySeries") {
-      const { text, params } = queryOf(request as QuerySeriesRequest);
+      const { text, params } = queryFromMessage(request as QuerySeriesRequest);
       return isWritingQuery(text, params);
     }
     if (operation !== documentOperations.aggregate) return operation.writes([]);
-    const args = checkedArguments((request as DataRequest).arguments[1]?.bytes ?? "");
+    const args = checkedBsonArguments((request as DataRequest).arguments[1]?.bytes ?? "");
     return isWritingCall({ operation: "aggregate", args });
   } catch {
     // The handler reports the error.

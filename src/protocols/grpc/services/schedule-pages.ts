@@ -23,9 +23,9 @@ export function schedulePage(
   if (limit === 0 && token === "") {
     return { schedules: schedules.map(scheduleMessage), next_page_token: "" };
   }
-  const after = token === "" ? "" : placeOf(token);
+  const after = token === "" ? "" : sortKeyFromToken(token);
   const rest = schedules
-    .map((schedule) => ({ schedule, place: place(schedule) }))
+    .map((schedule) => ({ schedule, place: sortKey(schedule) }))
     .filter((each) => each.place > after)
     .toSorted((a, b) => (a.place < b.place ? -1 : 1));
   const room = new PageByteBudget();
@@ -44,11 +44,11 @@ export function schedulePage(
 /**
  * Returns a schedule's sort key, which is unique whatever characters the topic and name contain.
  */
-function place({ topic, name }: Schedule): string {
+function sortKey({ topic, name }: Schedule): string {
   return JSON.stringify([topic, name]);
 }
 
-function placeOf(token: string): string {
+function sortKeyFromToken(token: string): string {
   const text = Buffer.from(token, "base64url").toString();
   if (!text.startsWith('["')) throwInvalidPageToken(token);
   return text;

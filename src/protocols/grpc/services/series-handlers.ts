@@ -15,14 +15,14 @@ import { iterateWhileAllowed } from "../../../engine/auth/while-allowed.ts";
 import { RESULT_CHUNK_ROWS } from "../../../engine/series/statements/local-series.ts";
 import type { SeriesServices } from "../../../engine/series/statements/local-series.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { admitIn } from "./call-limits.ts";
+import { admitRequest } from "./call-limits.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import type { LiveCalls } from "./live-calls.ts";
+import type { LongLivedCalls } from "./live-calls.ts";
 import {
-  eventMessage,
-  itemMessage,
-  queryOf,
-  startTokenMetadata,
+  queryEventMessage,
+  streamItemMessage,
+  queryFromMessage,
+  startTokenHeader,
 } from "../messages/series-messages.ts";
 import type {
   QuerySeriesRequest,
@@ -30,8 +30,8 @@ import type {
   WriteSeriesRequest,
   WriteSeriesResponse,
 } from "../messages/series-types.ts";
-import { serveParts } from "./serve-parts.ts";
-import { unary } from "./unary.ts";
+import { streamResponses } from "./serve-parts.ts";
+import { unaryHandler } from "./unary.ts";
 
 type WriteCall = ServerUnaryCall<WriteSeriesRequest, WriteSeriesResponse>;
 type QueryCall = ServerWritableStream<QuerySeriesRequest, object>;
@@ -43,7 +43,10 @@ interface SeriesParts extends SeriesServices {
 }
 
 /** Returns the time-series handlers, or none if the engine has no time series. */
-export function seriesHandlers(engine: GrpcEngine, live: LiveCalls): UntypedServiceImplementation {
+export function seriesHandlers(
+  engine: GrpcEngine,
+  live: LongLivedCalls,
+): UntypedServiceImplementation {
   const { seriesWrites: writes, queries, seriesWork, seriesAccess: access } = engine;
   if (writes === undefined || queries === undefined) return {};
   if (seriesWork === undefined || access === undefined) return {};
@@ -51,13 +54,13 @@ export function seriesHandlers(engine: GrpcEngine, live: LiveCalls): UntypedServ
   const parts: SeriesParts = { writes, queries, streams: seriesWork.streams, access, limits };
   return {
     WriteSeries: (call: WriteCall, callback: sendUnaryData<WriteSeriesResponse>) => {
-      unary((request: WriteSeriesRequest) => write(parts, call, request))(call, callback);
+      unaryHandler((request: WriteSeriesRequest) => write(parts, call, request))(call, callback);
     },
     QuerySeries: (call: QueryCall) => {
-      serveParts(call, live, (stop) => queryParts(parts, call, stop));
+      streamResponses(call, live, (stop) => queryParts(parts, call, stop));
     },
     StreamSeries: (call: StreamCall) => {
-      serveParts(call, live, (stop) => streamParts(parts, call, stop));
+      streamResponses(call, live, (stop) => streamParts(parts, call, stop));
     },
   };
 }
@@ -67,7 +70,7 @@ type AnyCall = Pick<ServerUnaryCall<object, object>, "metadata" | "getPeer" | "r
 export type SeriesCall = Omit<AnyCall, "request">;
 
 /** Returns the caller that the call's credentials identify. Rejects with UNAUTHENTICATED. */
-export async function authenticateCall(
+export async function authenticateSeriesCall(
   access: SeriesAccess,
   call: SeriesCall,
 ): Promise<SeriesCaller> {
@@ -81,8 +84,8 @@ export async function authenticateCall(
  * Authenticates the call and applies its limits. Rejects with UNAUTHENTICATED or LIMIT_EXCEEDED.
  */
 async function callerOf({ access }: SeriesParts, call: AnyCall): Promise<SeriesCaller> {
-  const sender = await authenticateCall(access, call);
-  if (sender !== "nobody") admitIn(call.metadata, call.request, { sender });
+  const sender = await authenticateSeriesCall(access, call);
+  if (sender !== "nobody") admitRequest(call.metadata, call.request, { sender });
   return sender;
 }
 
@@ -106,7 +109,7 @@ async function* queryParts(
 ): AsyncGenerator<object, undefined> {
   const { access } = parts;
   const caller = await callerOf(parts, call);
-  const { params, ...request } = queryOf(call.request);
+  const { params, ...request } = queryFromMessage(call.request);
   const statements = parseQuery(request.text, params);
   const { database } = request;
   access.authorizeQuery(caller, statements, { database, client: call.getPeer() });
@@ -118,7 +121,7 @@ async function* queryParts(
     chunkRows: RESULT_CHUNK_ROWS,
     asker: access.askerOf(caller, call.getPeer()),
   });
-  for await (const event of events) yield eventMessage(event);
+  for await (const event of events) yield queryEventMessage(event);
   return undefined;
 }
 
@@ -130,7 +133,7 @@ async function* streamParts(
   const { query, token } = call.request;
   const caller = await callerOf(parts, call);
   const empty = { database: "", policy: "", text: "", parameters: {} };
-  const { params, ...request } = queryOf(query ?? empty);
+  const { params, ...request } = queryFromMessage(query ?? empty);
   const statements = parseQuery(request.text, params);
   const place = { database: request.database, client: call.getPeer() };
   const check = (): void => parts.access.authorizeQuery(caller, statements, place);
@@ -143,8 +146,8 @@ async function* streamParts(
   // There may be no rows for hours, but the client can cancel at any time.
   signal.addEventListener("abort", () => void items.return?.());
   const metadata = new Metadata();
-  metadata.set(startTokenMetadata, opened.startToken);
+  metadata.set(startTokenHeader, opened.startToken);
   call.sendMetadata(metadata);
-  for await (const item of items) yield itemMessage(item);
+  for await (const item of items) yield streamItemMessage(item);
   return undefined;
 }

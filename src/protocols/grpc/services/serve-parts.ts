@@ -2,14 +2,14 @@
 import { once } from "node:events";
 import { status } from "@grpc/grpc-js";
 import type { ServerWritableStream } from "@grpc/grpc-js";
-import { statusOf } from "../messages/grpc-status.ts";
+import { toGrpcStatus } from "../messages/grpc-status.ts";
 import { failCall } from "./live-calls.ts";
-import type { LiveCalls } from "./live-calls.ts";
+import type { LongLivedCalls } from "./live-calls.ts";
 
 /** Sends the messages that `make` returns until the client or the server ends the call. */
-export function serveParts<Request>(
+export function streamResponses<Request>(
   call: ServerWritableStream<Request, object>,
-  live: LiveCalls,
+  live: LongLivedCalls,
   make: (stop: AbortSignal) => AsyncIterable<object>,
 ): void {
   const stop = new AbortController();
@@ -33,6 +33,6 @@ async function send<Request>(
     }
     if (!stop.aborted) call.end();
   } catch (thrown) {
-    if (!stop.aborted) failCall(call, statusOf(thrown));
+    if (!stop.aborted) failCall(call, toGrpcStatus(thrown));
   }
 }

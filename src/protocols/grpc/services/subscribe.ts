@@ -18,18 +18,18 @@ import type {
   EncodedSubscription,
 } from "../../../engine/events/encoded-events.ts";
 import type { StartPosition } from "../../../engine/events/events-api.ts";
-import { whenSet } from "../messages/convert-messages.ts";
+import { fieldIfSet } from "../messages/convert-messages.ts";
 import { encodeDelivery, encodeResumeId } from "../messages/encode-delivery.ts";
-import { statusOf } from "../messages/grpc-status.ts";
+import { toGrpcStatus } from "../messages/grpc-status.ts";
 import { failCall } from "./live-calls.ts";
-import type { LiveCalls } from "./live-calls.ts";
+import type { LongLivedCalls } from "./live-calls.ts";
 import type { SubscribeRequest } from "../messages/messages.ts";
 
 /** The response header with a UTF-8 warning for the client to log. */
-export const warningMetadata = "cronos-warning-bin";
+export const warningHeader = "cronos-warning-bin";
 
 /** The response header that confirms `by_priority`. Older servers assume the order of arrival. */
-export const byPriorityMetadata = "cronos-by-priority";
+export const byPriorityHeader = "cronos-by-priority";
 
 /** The number of bytes queued for one client's socket at which delivery pauses. */
 const bufferedBytesMax = 2 * 1024 * 1024;
@@ -42,7 +42,7 @@ type SubscribeCall = ServerDuplexStream<SubscribeRequest, Buffer>;
 /** Serves EventService.Subscribe. */
 export function subscribeHandler(
   events: Pick<EncodedEventsApi, "subscribeEncoded">,
-  live: LiveCalls,
+  live: LongLivedCalls,
 ): (call: SubscribeCall) => void {
   return (call) => {
     const subscriber = new CallSubscriber(call, live);
@@ -58,13 +58,13 @@ export function subscribeOptions(request: SubscribeRequest): EncodedSubscribeOpt
     from: startPosition(request.start_offset),
     replay: request.replay,
     ...(request.partition_id === -1 ? {} : { partition: request.partition_id }),
-    ...whenSet("group", request.consumer_group),
-    ...whenSet("credits", request.max_buffer_size),
-    ...whenSet("batchSize", request.max_batch_size),
-    ...whenSet("subscriptionId", request.subscription_id),
-    ...whenSet("handlers", request.handlers),
-    ...whenSet("occupied", request.occupied_handlers),
-    ...whenSet("resumeId", request.resume_id),
+    ...fieldIfSet("group", request.consumer_group),
+    ...fieldIfSet("credits", request.max_buffer_size),
+    ...fieldIfSet("batchSize", request.max_batch_size),
+    ...fieldIfSet("subscriptionId", request.subscription_id),
+    ...fieldIfSet("handlers", request.handlers),
+    ...fieldIfSet("occupied", request.occupied_handlers),
+    ...fieldIfSet("resumeId", request.resume_id),
     ...(request.returns ? { heldIds: request.held_delivery_ids } : {}),
     ...(takesByPriority(request) ? { takesByPriority: true } : {}),
   };
@@ -92,7 +92,7 @@ function tooLargeError(size: number): string {
 /** A subscriber that writes the engine's deliveries to a gRPC call. */
 class CallSubscriber implements EncodedSubscriber {
   readonly #call: SubscribeCall;
-  readonly #live: LiveCalls;
+  readonly #live: LongLivedCalls;
   readonly #forget: () => void;
   #subscription: EncodedSubscription | undefined;
   #bufferedBytes = 0;
@@ -114,7 +114,7 @@ class CallSubscriber implements EncodedSubscriber {
   /** The deliveries that the client reported as still in progress when it left. */
   #heldIds: readonly string[] | undefined;
 
-  constructor(call: SubscribeCall, live: LiveCalls) {
+  constructor(call: SubscribeCall, live: LongLivedCalls) {
     this.#call = call;
     this.#live = live;
     this.#forget = live.add((reason) => {
@@ -162,7 +162,7 @@ class CallSubscriber implements EncodedSubscriber {
       else this.#opened(subscription);
     } catch (thrown) {
       this.#close();
-      failCall(this.#call, statusOf(thrown));
+      failCall(this.#call, toGrpcStatus(thrown));
     }
   }
 
@@ -175,8 +175,8 @@ class CallSubscriber implements EncodedSubscriber {
     this.#subscription = subscription;
     const metadata = new Metadata();
     const { warning } = subscription;
-    if (warning !== undefined) metadata.set(warningMetadata, Buffer.from(warning, "utf8"));
-    if (this.#takesByPriority) metadata.set(byPriorityMetadata, "1");
+    if (warning !== undefined) metadata.set(warningHeader, Buffer.from(warning, "utf8"));
+    if (this.#takesByPriority) metadata.set(byPriorityHeader, "1");
     this.#call.sendMetadata(metadata);
     if (this.#isResumable) {
       this.#call.write(encodeResumeId(subscription.resumeId() ?? ""));

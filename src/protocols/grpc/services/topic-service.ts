@@ -1,24 +1,26 @@
 /** Serves TopicService, which configures, lists, pauses and deletes topics. */
 import type { UntypedServiceImplementation } from "@grpc/grpc-js";
 import type { EventsApi } from "../../../engine/events/events-api.ts";
-import { topicMessage, topicSettings } from "../messages/convert-messages.ts";
+import { topicMessage, topicSettingsFromRequest } from "../messages/convert-messages.ts";
 import type {
   ConfigureTopicRequest,
   DeleteTopicRequest,
   PauseTopicRequest,
 } from "../messages/messages.ts";
-import { unary } from "./unary.ts";
+import { unaryHandler } from "./unary.ts";
 
 export function topicServiceHandlers(events: EventsApi): UntypedServiceImplementation {
   return {
-    ConfigureTopic: unary(async (request: ConfigureTopicRequest) =>
-      topicMessage(await events.configureTopic(request.topic, topicSettings(request))),
+    ConfigureTopic: unaryHandler(async (request: ConfigureTopicRequest) =>
+      topicMessage(await events.configureTopic(request.topic, topicSettingsFromRequest(request))),
     ),
-    ListTopics: unary(async () => ({ topics: (await events.listTopics()).map(topicMessage) })),
-    PauseTopic: unary(async (request: PauseTopicRequest) =>
+    ListTopics: unaryHandler(async () => ({
+      topics: (await events.listTopics()).map(topicMessage),
+    })),
+    PauseTopic: unaryHandler(async (request: PauseTopicRequest) =>
       topicMessage(await events.pauseTopic(request.topic, !request.resume)),
     ),
-    DeleteTopic: unary(async (request: DeleteTopicRequest) => ({
+    DeleteTopic: unaryHandler(async (request: DeleteTopicRequest) => ({
       deleted: await events.deleteTopic(request.topic),
     })),
   };

@@ -18,18 +18,18 @@ import type { EncodedEventsApi } from "../../../engine/events/encoded-events.ts"
 import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import { checkToken } from "../../../models/commits/commit-tokens.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
-import { admitIn, eventsIn } from "./call-limits.ts";
-import { findOperation, namespaceOf } from "./data-operations.ts";
+import { admitRequest, countPublishedEvents } from "./call-limits.ts";
+import { findOperation, requestNamespace } from "./data-operations.ts";
 import { decodeData, encodeData } from "../messages/data-values.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import type { DataRequest, DataValueMessage } from "../messages/messages.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
 import { failCall } from "./live-calls.ts";
-import type { LiveCalls } from "./live-calls.ts";
-import { callerOf } from "./namespace-handlers.ts";
-import { holdsTransaction } from "./open-call.ts";
+import type { LongLivedCalls } from "./live-calls.ts";
+import { authenticateCaller } from "./namespace-handlers.ts";
+import { attachTransactionHolder } from "./open-call.ts";
 import { TransactionCursors } from "./transaction-documents.ts";
-import { changeEvents } from "./transaction-events.ts";
+import { runEventOperation } from "./transaction-events.ts";
 import { writeSeries } from "./transaction-series.ts";
 
 type TransactCall = ServerDuplexStream<DataRequest, DataValueMessage>;
@@ -43,7 +43,10 @@ const unlimited: ReadonlySet<string> = new Set([
   "events.postpone",
 ]);
 
-export function transactHandler(engine: GrpcEngine, live: LiveCalls): (call: TransactCall) => void {
+export function transactHandler(
+  engine: GrpcEngine,
+  live: LongLivedCalls,
+): (call: TransactCall) => void {
   return (call) => {
     if (live.draining) {
       failCall(call, { code: status.UNAVAILABLE, details: "Server is shutting down" });
@@ -54,7 +57,7 @@ export function transactHandler(engine: GrpcEngine, live: LiveCalls): (call: Tra
       failCall(call, { code: status.UNIMPLEMENTED, details: "This server has no transactions" });
       return;
     }
-    holdsTransaction(call.metadata, conversation);
+    attachTransactionHolder(call.metadata, conversation);
     const cursors = new TransactionCursors(conversation);
     const end = (): void => {
       forget();
@@ -70,7 +73,7 @@ export function transactHandler(engine: GrpcEngine, live: LiveCalls): (call: Tra
     call.on("data", (request: DataRequest) => {
       call.pause();
       const step = { call, conversation, cursors, request, topicOfDelivery };
-      last = answerTo(engine, step).then((answer) => {
+      last = respondTo(engine, step).then((answer) => {
         if (!call.cancelled && !call.writableEnded) call.write(answer);
         call.resume();
       });
@@ -93,9 +96,9 @@ interface Step {
  * Runs a request and returns { value }, or { code, message } on an error. The transaction stays
  * open.
  */
-async function answerTo(engine: GrpcEngine, step: Step): Promise<DataValueMessage> {
+async function respondTo(engine: GrpcEngine, step: Step): Promise<DataValueMessage> {
   try {
-    const account = callerOf(engine, step.call);
+    const account = authenticateCaller(engine, step.call);
     admit(step);
     return encodeData({ value: (await run(engine, step, account)) ?? undefined });
   } catch (thrown) {
@@ -111,7 +114,7 @@ function admit({ call, conversation: { transaction }, request }: Step): void {
   if (unlimited.has(request.operation)) return;
   const events = publishedBy(request);
   try {
-    admitIn(call.metadata, request, { events, batch: transaction });
+    admitRequest(call.metadata, request, { events, batch: transaction });
   } catch (error) {
     if (isCronosError(error)) transaction?.end(error);
     throw error;
@@ -122,7 +125,7 @@ function publishedBy({ operation, arguments: args }: DataRequest): number {
   if (operation === "events.publish") return 1;
   if (operation !== "events.startBatch") return 0;
   const { bytes, text = "" } = args[1] ?? {};
-  return 1 + eventsIn("PublishBatch", bytes ?? Buffer.from(text));
+  return 1 + countPublishedEvents("PublishBatch", bytes ?? Buffer.from(text));
 }
 
 async function run(
@@ -132,7 +135,7 @@ async function run(
 ): Promise<DataValue | void> {
   const values = request.arguments.map((each) => decodeData(each));
   const args = new DataArguments(request.operation, values);
-  const namespace = namespaceOf(request, account);
+  const namespace = requestNamespace(request, account);
   switch (request.operation) {
     case "begin":
       if (values.length > 0) args.word(0, ["exclusive"]);
@@ -157,7 +160,7 @@ async function run(
     default:
   }
   if (request.operation.startsWith("events.")) {
-    return changeEvents(conversation, {
+    return runEventOperation(conversation, {
       account,
       namespace,
       args,

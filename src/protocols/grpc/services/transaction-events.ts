@@ -19,7 +19,7 @@ import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
 import type { TransactionRequest } from "./transaction-documents.ts";
 
-export interface EventsChange extends TransactionRequest {
+export interface EventOperationRequest extends TransactionRequest {
   /** Looks up the topic of a delivery in any namespace, for the permission check. */
   readonly topicOfDelivery: EncodedEventsApi["topicOfDelivery"];
 }
@@ -47,9 +47,9 @@ const selectorOptions = { prefix: "text", at: "number" } as const;
  *   events.nack         delivery, error, { delayMs, stack, final }
  *   events.postpone     delivery, delay in ms
  */
-export async function changeEvents(
+export async function runEventOperation(
   conversation: LibrarySession,
-  change: EventsChange,
+  change: EventOperationRequest,
 ): Promise<void> {
   const { namespace, args, operation } = change;
   const events = conversation.eventsIn(namespace);

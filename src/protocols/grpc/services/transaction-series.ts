@@ -5,7 +5,7 @@ import { bytesOf } from "../../../engine/keys/zmap-scope.ts";
 import type { LibrarySession } from "../../../engine/library/conversation.ts";
 import type { DataArguments } from "../messages/data-arguments.ts";
 import type { GrpcEngine } from "./grpc-engine.ts";
-import { authenticateCall } from "./series-handlers.ts";
+import { authenticateSeriesCall } from "./series-handlers.ts";
 import type { SeriesCall } from "./series-handlers.ts";
 
 interface SeriesStep {
@@ -23,7 +23,7 @@ export async function writeSeries(
   const lines = bytesOf(args.bytes(1));
   const options = args.options(2, { policy: "text", precision: "text" });
   const access = must(engine.seriesAccess);
-  const caller = await authenticateCall(access, call);
+  const caller = await authenticateSeriesCall(access, call);
   const write = { database, lines, client: call.getPeer() };
   access.authorizeWrite(caller, write);
   const { transaction } = conversation;

@@ -11,7 +11,7 @@ import { eventOperations } from "../../../engine/operations/event-operations.ts"
 import { hiddenText, maySeePayloads } from "../../../engine/operations/payload-rights.ts";
 import {
   checkWorkflowName,
-  homeOf,
+  workflowStorageName,
   runName,
   WORKFLOW_PREFIX,
 } from "../../../jobs/workflows/run-record.ts";
@@ -144,7 +144,8 @@ const getWorkflowRun = route({
       throw new CronosError("NOT_FOUND", text, { details: { workflow, id } });
     }
     const access = backend.caller?.account?.access;
-    const isShown = access === undefined || maySeePayloads(access, "result", homeOf(run));
+    const isShown =
+      access === undefined || maySeePayloads(access, "result", workflowStorageName(run));
     return ok(isShown ? run : withoutPayloads(run));
   },
 });
@@ -177,7 +178,8 @@ const startWorkflowRun = route({
     // Only workers have the workflow's function and schema.
     const definition = { name: workflow, retentionMs, run: async () => {} };
     const started = await store.transact(async (writer, tx) => {
-      if ((await tx.bucket(homeOf({ workflow }), namespace).count({ _id: id })) > 0) return false;
+      if ((await tx.bucket(workflowStorageName({ workflow }), namespace).count({ _id: id })) > 0)
+        return false;
       await workflowWrites.start(store, writer, definition, id, input);
       return true;
     });
@@ -252,7 +254,7 @@ function authorize({ library, caller }: HttpBackend, action: WorkflowAction, wor
   const { account, namespace = globalNamespace.name } = caller ?? {};
   checkWorkflowName(workflow);
   if (account !== undefined) {
-    const needs = workflowPermissions(action, homeOf({ workflow }), namespace);
+    const needs = workflowPermissions(action, workflowStorageName({ workflow }), namespace);
     for (const request of needs) requireAccess(account, request);
   }
   if (library === undefined) throw new CronosError("NOT_FOUND", "This server has no workflows");

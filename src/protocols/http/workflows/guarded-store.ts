@@ -9,7 +9,7 @@ import { eventOperations } from "../../../engine/operations/event-operations.ts"
 import { authorizeOperation } from "../../../engine/operations/gate.ts";
 import type { OperationCaller } from "../../../engine/operations/gate.ts";
 import type { OperationArguments, Operation } from "../../../engine/operations/operation.ts";
-import type { JobStore, Writer } from "../../../jobs/job-store.ts";
+import type { JobStore, JobTransaction } from "../../../jobs/job-store.ts";
 
 /**
  * The maximum number of transaction attempts. Concurrent signals to one run conflict, but one of
@@ -33,7 +33,7 @@ export function guardedStore(db: Database, caller: OperationCaller): JobStore {
     transact: (run) =>
       db.transact(
         async (tx) => {
-          const writer: Writer = {
+          const writer: JobTransaction = {
             now: db.clock.now(),
             isSync: false,
             events: guarded(tx.eventsIn(namespace), eventOperations, caller),
