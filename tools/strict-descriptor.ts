@@ -11,7 +11,7 @@
  *   FieldDescriptorProto  6 type_name
  *   MessageOptions        7 map_entry
  */
-import { ProtobufReader, bytesField, wireBytes } from "../src/base/protobuf.ts";
+import { ProtobufReader, encodeBytesField, wireBytes } from "../src/base/protobuf.ts";
 
 interface Field {
   readonly number: number;
@@ -26,7 +26,7 @@ export function strictFileDescriptor(descriptor: Uint8Array): Buffer {
   const fields = fieldsOf(descriptor);
   const scope = `.${textOf(fields, 2)}`;
   return join(fields, (field, content) =>
-    field.number === 4 ? bytesField(4, strictMessage(content, scope)) : field.raw,
+    field.number === 4 ? encodeBytesField(4, strictMessage(content, scope)) : field.raw,
   );
 }
 
@@ -35,9 +35,9 @@ function strictMessage(descriptor: Uint8Array, parentScope: string): Buffer {
   const scope = `${parentScope}.${textOf(fields, 1)}`;
   const entryNames = mapEntryNames(fields);
   return join(fields, (field, content) => {
-    if (field.number === 2) return bytesField(2, strictField(content, scope, entryNames));
+    if (field.number === 2) return encodeBytesField(2, strictField(content, scope, entryNames));
     if (field.number !== 3) return field.raw;
-    return bytesField(3, strictNested(content, scope, entryNames));
+    return encodeBytesField(3, strictNested(content, scope, entryNames));
   });
 }
 
@@ -49,7 +49,7 @@ function strictNested(
   const fields = fieldsOf(descriptor);
   const entryName = entryNames.get(textOf(fields, 1));
   if (entryName === undefined) return strictMessage(descriptor, scope);
-  return join(fields, (field) => (field.number === 1 ? bytesField(1, entryName) : field.raw));
+  return join(fields, (field) => (field.number === 1 ? encodeBytesField(1, entryName) : field.raw));
 }
 
 function strictField(
@@ -61,7 +61,7 @@ function strictField(
   const entryName = entryNames.get(lastName(textOf(fields, 6)));
   return join(fields, (field) =>
     field.number === 6 && entryName !== undefined
-      ? bytesField(6, `${scope}.${entryName}`)
+      ? encodeBytesField(6, `${scope}.${entryName}`)
       : field.raw,
   );
 }

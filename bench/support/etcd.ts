@@ -16,7 +16,7 @@ import { promisify } from "node:util";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Client, credentials } from "@grpc/grpc-js";
 import type { requestCallback } from "@grpc/grpc-js";
-import { ProtobufReader, bytesField, varintField } from "../../src/base/protobuf.ts";
+import { ProtobufReader, encodeBytesField, encodeVarintField } from "../../src/base/protobuf.ts";
 import { findServer, freePort } from "../../test/support/real-server.ts";
 import { withDirectory } from "./cronosdb.ts";
 import type { Figures } from "./figures.ts";
@@ -141,14 +141,16 @@ export async function etcdTransactions(
   const counts = { committed: 0, conflicts: 0 };
   const seconds = await inLoops(clients, durationMs, async (client) => {
     const pair = [0, 1].map(() => `tx:${client}:${Math.floor(Math.random() * (keys / clients))}`);
-    const reads = pair.map((key) => bytesField(2, bytesField(1, bytesField(1, key))));
+    const reads = pair.map((key) =>
+      encodeBytesField(2, encodeBytesField(1, encodeBytesField(1, key))),
+    );
     const revisions = modRevisions(await call("Txn", Buffer.concat(reads)));
     const compares = pair.map((key) => {
-      const revision = varintField(6, revisions.get(key) ?? 0);
-      const target = varintField(2, COMPARE_MOD_REVISION);
-      return bytesField(1, Buffer.concat([target, bytesField(3, key), revision]));
+      const revision = encodeVarintField(6, revisions.get(key) ?? 0);
+      const target = encodeVarintField(2, COMPARE_MOD_REVISION);
+      return encodeBytesField(1, Buffer.concat([target, encodeBytesField(3, key), revision]));
     });
-    const writes = pair.map((key) => bytesField(2, bytesField(2, putRequest(key))));
+    const writes = pair.map((key) => encodeBytesField(2, encodeBytesField(2, putRequest(key))));
     const answer = await call("Txn", Buffer.concat([...compares, ...writes]));
     if (succeeded(answer)) counts.committed++;
     else counts.conflicts++;
@@ -174,7 +176,7 @@ function put(call: Call, key: string): Promise<Buffer> {
 }
 
 function putRequest(key: string): Buffer {
-  return Buffer.concat([bytesField(1, key), bytesField(2, anyText)]);
+  return Buffer.concat([encodeBytesField(1, key), encodeBytesField(2, anyText)]);
 }
 
 function succeeded(response: Buffer): boolean {

@@ -14,7 +14,7 @@ let slab = new ArrayBuffer(0);
 let used = 0;
 
 /** Returns an uninitialized buffer, like Buffer.allocUnsafe(). */
-export function allocate(bytes: number): Buffer {
+export function allocateBuffer(bytes: number): Buffer {
   if (bytes < CUT_BYTES_MIN || bytes > CUT_BYTES_MAX) return Buffer.allocUnsafe(bytes);
   if (used + bytes > slab.byteLength) {
     slab = Buffer.allocUnsafeSlow(SLAB_BYTES).buffer;

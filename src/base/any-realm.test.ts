@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { runInNewContext } from "node:vm";
-import { isBytes, isError, systemCode } from "./any-realm.ts";
+import { isBytes, isError, systemErrorCode } from "./any-realm.ts";
 
 test("isError() recognizes errors from any realm, and nothing else", () => {
   class OwnError extends Error {}
@@ -26,10 +26,10 @@ test("isBytes() recognizes byte arrays from any realm, and no other arrays", () 
   }
 });
 
-test("systemCode() returns the code of a system error from any realm", () => {
+test("systemErrorCode() returns the code of a system error from any realm", () => {
   const foreign: unknown = runInNewContext("Object.assign(new Error('a'), { code: 'ENOENT' })");
-  assert.equal(systemCode(foreign), "ENOENT");
+  assert.equal(systemErrorCode(foreign), "ENOENT");
   for (const each of [new Error("a"), Object.assign(new Error("a"), { code: 5 }), { code: "A" }]) {
-    assert.equal(systemCode(each), undefined);
+    assert.equal(systemErrorCode(each), undefined);
   }
 });

@@ -20,7 +20,7 @@ export function isBytes(value: unknown): value is Uint8Array {
 }
 
 /** Returns the code of a system error, such as ENOENT, or undefined if there is no code. */
-export function systemCode(thrown: unknown): string | undefined {
+export function systemErrorCode(thrown: unknown): string | undefined {
   if (!isError(thrown) || !("code" in thrown)) return undefined;
   return typeof thrown.code === "string" ? thrown.code : undefined;
 }

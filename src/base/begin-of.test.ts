@@ -1,20 +1,20 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { beginOf } from "./begin-of.ts";
+import { truncateValue } from "./begin-of.ts";
 
-test("beginOf() returns small values in full", () => {
+test("truncateValue() returns small values in full", () => {
   for (const value of [1, "text", null, [1, ["a"], {}], { a: { b: [true] } }]) {
-    assert.deepEqual(beginOf(value, 200), value);
+    assert.deepEqual(truncateValue(value, 200), value);
   }
 });
 
-test("beginOf() truncates a large value to just over the requested length", () => {
+test("truncateValue() truncates a large value to just over the requested length", () => {
   const itself: unknown[] = [];
   itself.push(itself);
   const lists = Array.from({ length: 1e6 }, () => []);
   const values = ["x".repeat(1e6), lists, Array(10).fill("x".repeat(1e5)), itself];
   for (const value of values) {
-    const { length } = JSON.stringify(beginOf(value, 200));
+    const { length } = JSON.stringify(truncateValue(value, 200));
     assert.ok(length > 200 && length < 1000, `${length} characters`);
   }
 });

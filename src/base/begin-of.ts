@@ -3,11 +3,11 @@
  */
 
 /** Returns a copy of `value` that is cut off once its JSON exceeds `chars` characters. */
-export function beginOf(value: unknown, chars: number): unknown {
-  return begin(value, { left: chars });
+export function truncateValue(value: unknown, chars: number): unknown {
+  return truncate(value, { left: chars });
 }
 
-function begin(value: unknown, room: { left: number }): unknown {
+function truncate(value: unknown, room: { left: number }): unknown {
   room.left--;
   if (typeof value === "string") {
     const text = value.slice(0, Math.max(0, room.left) + 1);
@@ -19,7 +19,7 @@ function begin(value: unknown, room: { left: number }): unknown {
     const items: unknown[] = [];
     for (const item of value) {
       if (room.left < 0) break;
-      items.push(begin(item, room));
+      items.push(truncate(item, room));
     }
     return items;
   }
@@ -27,7 +27,7 @@ function begin(value: unknown, room: { left: number }): unknown {
   for (const name in value) {
     if (room.left < 0) break;
     room.left -= name.length;
-    fields.push([name, begin((value as Record<string, unknown>)[name], room)]);
+    fields.push([name, truncate((value as Record<string, unknown>)[name], room)]);
   }
   return Object.fromEntries(fields);
 }

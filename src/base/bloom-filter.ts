@@ -15,17 +15,17 @@ const BLOCK_WORDS = 8;
 const SCALE = 2 ** -32;
 
 /** Returns the size, in 32-bit words, of a filter for the given number of ids. */
-export function filterWords(ids: number, bitsPerId = 16): number {
+export function bloomFilterWordCount(ids: number, bitsPerId = 16): number {
   return Math.max(1, Math.ceil((ids * bitsPerId) / (BLOCK_WORDS * 32))) * BLOCK_WORDS;
 }
 
 /** Returns whether `words` is a valid size for a stored filter. */
-export function isFilterSize(words: number): boolean {
+export function isBloomFilterSize(words: number): boolean {
   return words > 0 && words % BLOCK_WORDS === 0;
 }
 
 /** Adds an id to the filter. */
-export function addToFilter(filter: Uint32Array, hash1: number, hash2: number): void {
+export function addToBloomFilter(filter: Uint32Array, hash1: number, hash2: number): void {
   const at = blockOf(filter, hash1);
   assert(at + BLOCK_WORDS <= filter.length, "A filter must hold its blocks");
   setBit(filter, at, Math.imul(hash2, 0x2c1b3c6d));
@@ -39,7 +39,7 @@ export function addToFilter(filter: Uint32Array, hash1: number, hash2: number): 
 }
 
 /** Returns false if the id was definitely not added. True may be a false positive. */
-export function filterHas(filter: Uint32Array, hash1: number, hash2: number): boolean {
+export function bloomFilterMayContain(filter: Uint32Array, hash1: number, hash2: number): boolean {
   const at = blockOf(filter, hash1);
   return (
     hasBit(filter, at, Math.imul(hash2, 0x2c1b3c6d)) &&

@@ -16,7 +16,7 @@ export function bufferView(memory: ArrayBufferLike, offset: number, length: numb
 }
 
 /** Works like toString("latin1", start, end) without argument checks. The bounds must be valid. */
-export function latin1Of(bytes: Buffer, start: number, end: number): string {
+export function decodeLatin1(bytes: Buffer, start: number, end: number): string {
   return (bytes as Buffer & Latin1Slice).latin1Slice(start, end);
 }
 

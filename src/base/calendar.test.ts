@@ -2,17 +2,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import {
   DAY_MS,
-  dayOf,
+  epochDaysToDate,
   dayOfYear,
   daysInMonth,
-  daysOf,
-  daysOfIsoWeek,
+  dateToEpochDays,
+  isoWeekToEpochDays,
   isoWeekOf,
   weekdayOf,
   weekOfYear,
 } from "./calendar.ts";
 
-test("daysOf() and dayOf() agree with JavaScript", () => {
+test("dateToEpochDays() and epochDaysToDate() agree with JavaScript", () => {
   for (let days = -800_000; days < 800_000; days += 97) {
     const date = new Date(days * DAY_MS);
     const expected = {
@@ -20,13 +20,13 @@ test("daysOf() and dayOf() agree with JavaScript", () => {
       month: date.getUTCMonth() + 1,
       day: date.getUTCDate(),
     };
-    assert.deepEqual(dayOf(days), expected);
-    assert.equal(daysOf(expected), days);
+    assert.deepEqual(epochDaysToDate(days), expected);
+    assert.equal(dateToEpochDays(expected), days);
     assert.equal(weekdayOf(days), date.getUTCDay());
   }
   assert.equal(
-    daysOf({ year: 2023, month: 14, day: 30 }),
-    daysOf({ year: 2024, month: 3, day: 1 }),
+    dateToEpochDays({ year: 2023, month: 14, day: 30 }),
+    dateToEpochDays({ year: 2024, month: 3, day: 1 }),
   );
 });
 
@@ -39,11 +39,11 @@ test("week numbers are correct for ISO 8601 weeks and for weeks that start on Su
     [{ year: 2022, month: 1, day: 1 }, { year: 2021, week: 52 }, 0, 1],
   ] as const;
   for (const [day, isoWeek, week, number] of cases) {
-    const days = daysOf(day);
+    const days = dateToEpochDays(day);
     assert.deepEqual(isoWeekOf(days), isoWeek);
     assert.equal(weekOfYear(days), week);
     assert.equal(dayOfYear(days), number);
-    const monday = daysOfIsoWeek(isoWeek);
+    const monday = isoWeekToEpochDays(isoWeek);
     assert.ok(monday <= days && days < monday + 7);
   }
   assert.equal(daysInMonth(2024, 2), 29);

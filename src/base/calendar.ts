@@ -16,7 +16,7 @@ export interface CalendarDay {
 }
 
 /** Converts a date to days since 1970-01-01. An out-of-range month or day carries over. */
-export function daysOf({ year, month, day }: CalendarDay): number {
+export function dateToEpochDays({ year, month, day }: CalendarDay): number {
   // Years begin in March here, so that a leap day is the last day of its year.
   const months = year * 12 + (month - 1) - 2;
   const marchYear = Math.floor(months / 12);
@@ -29,7 +29,7 @@ export function daysOf({ year, month, day }: CalendarDay): number {
 const DAYS_OF_400_YEARS = 146_097;
 
 /** Converts days since 1970-01-01 to a date. */
-export function dayOf(days: number): CalendarDay {
+export function epochDaysToDate(days: number): CalendarDay {
   const shifted = days + 719468;
   const cycle = Math.floor(shifted / DAYS_OF_400_YEARS);
   const dayOfCycle = shifted - cycle * DAYS_OF_400_YEARS;
@@ -52,11 +52,13 @@ export function dayOf(days: number): CalendarDay {
 }
 
 export function daysInMonth(year: number, month: number): number {
-  return daysOf({ year, month: month + 1, day: 1 }) - daysOf({ year, month, day: 1 });
+  return (
+    dateToEpochDays({ year, month: month + 1, day: 1 }) - dateToEpochDays({ year, month, day: 1 })
+  );
 }
 
 /** Converts a local time to whole days since 1970-01-01. */
-export function daysAt(local: number): number {
+export function localTimeToEpochDays(local: number): number {
   return Math.floor(local / DAY_MS);
 }
 
@@ -72,7 +74,7 @@ export function modulo(value: number, by: number): number {
 
 /** Returns the day of the year, where 1 is January 1. */
 export function dayOfYear(days: number): number {
-  return days - daysOf({ year: dayOf(days).year, month: 1, day: 1 }) + 1;
+  return days - dateToEpochDays({ year: epochDaysToDate(days).year, month: 1, day: 1 }) + 1;
 }
 
 export interface IsoWeek {
@@ -83,14 +85,14 @@ export interface IsoWeek {
 /** Returns the ISO 8601 week of a day. A week belongs to the year that contains its Thursday. */
 export function isoWeekOf(days: number): IsoWeek {
   const thursday = days + 3 - modulo(weekdayOf(days) - 1, 7);
-  return { year: dayOf(thursday).year, week: Math.ceil(dayOfYear(thursday) / 7) };
+  return { year: epochDaysToDate(thursday).year, week: Math.ceil(dayOfYear(thursday) / 7) };
 }
 
 /**
  * Returns the Monday of an ISO week in days since 1970-01-01. An out-of-range week carries over.
  */
-export function daysOfIsoWeek({ year, week }: IsoWeek): number {
-  const fourth = daysOf({ year, month: 1, day: 4 });
+export function isoWeekToEpochDays({ year, week }: IsoWeek): number {
+  const fourth = dateToEpochDays({ year, month: 1, day: 4 });
   return fourth - modulo(weekdayOf(fourth) - 1, 7) + (week - 1) * 7;
 }
 

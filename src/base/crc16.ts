@@ -4,7 +4,7 @@
  */
 
 /** The number of hash slots. */
-export const SLOTS = 16_384;
+export const SLOT_COUNT = 16_384;
 
 const POLYNOMIAL = 0x1021;
 const OPEN = 0x7b;
@@ -44,7 +44,7 @@ export function keySlot(key: Uint8Array): number {
   const open = find(key, OPEN, 0);
   const close = find(key, CLOSE, open + 1);
   const hasTag = close < key.length && close > open + 1;
-  return (hasTag ? crc16(key, open + 1, close) : crc16(key)) % SLOTS;
+  return (hasTag ? crc16(key, open + 1, close) : crc16(key)) % SLOT_COUNT;
 }
 
 /** Finds a byte. For typical key lengths, a loop is faster than the native call to indexOf(). */

@@ -4,7 +4,7 @@
  */
 
 /** The number of consumed elements at the front of the array at which it may be compacted. */
-const LEFT_MAX = 1024;
+const COMPACT_THRESHOLD = 1024;
 
 export class Fifo<T> {
   #items: (T | undefined)[] = [];
@@ -31,7 +31,7 @@ export class Fifo<T> {
     const item = this.#items[this.#head];
     this.#items[this.#head++] = undefined;
     if (this.#head === this.#items.length) this.clear();
-    else if (this.#head >= LEFT_MAX && this.#head * 2 >= this.#items.length) {
+    else if (this.#head >= COMPACT_THRESHOLD && this.#head * 2 >= this.#items.length) {
       this.#items = this.#items.slice(this.#head);
       this.#head = 0;
     }

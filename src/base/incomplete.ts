@@ -8,7 +8,7 @@ import { CronosError } from "./errors.ts";
  * Returns a CORRUPTION error for the missing `file`. `state` describes what exists and what is
  * missing. Set `isRepairable` if the remaining data is usable without the file.
  */
-export function incompleteError(
+export function missingFileError(
   state: string,
   file: string,
   { isRepairable = false }: { readonly isRepairable?: boolean } = {},

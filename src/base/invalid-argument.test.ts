@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { abbreviate, invalid, oneOfNames } from "./invalid-argument.ts";
+import { abbreviate, invalidField, describeValidNames } from "./invalid-argument.ts";
 
-test("invalid() and abbreviate() keep long values short", () => {
-  assert.equal(invalid("id", 7, "string").message, "Invalid id 7: expected string");
-  assert.equal(invalid("id", undefined, "a value").message, "Invalid id: expected a value");
+test("invalidField() and abbreviate() keep long values short", () => {
+  assert.equal(invalidField("id", 7, "string").message, "Invalid id 7: expected string");
+  assert.equal(invalidField("id", undefined, "a value").message, "Invalid id: expected a value");
   assert.equal(abbreviate("x".repeat(5_000)).length, 201);
   assert.equal(abbreviate({ a: [1] }), '{"a":[1]}');
   const deep = JSON.parse("[".repeat(100_000) + "]".repeat(100_000));
@@ -29,9 +29,9 @@ test("abbreviate() formats every kind of value as a literal", () => {
   for (const [value, text] of cases) assert.equal(abbreviate(value), text);
 });
 
-test("oneOfNames() lists the valid names and suggests the closest one", () => {
-  assert.equal(oneOfNames("EX", ["ex", "px"]), "one of ex, px; did you mean ex?");
-  assert.equal(oneOfNames("zzzzz", ["ex", "px"]), "one of ex, px");
-  assert.equal(oneOfNames("zzzzz", ["ex"]), "only ex");
-  assert.equal(oneOfNames("zzzzz", []), "no such field");
+test("describeValidNames() lists the valid names and suggests the closest one", () => {
+  assert.equal(describeValidNames("EX", ["ex", "px"]), "one of ex, px; did you mean ex?");
+  assert.equal(describeValidNames("zzzzz", ["ex", "px"]), "one of ex, px");
+  assert.equal(describeValidNames("zzzzz", ["ex"]), "only ex");
+  assert.equal(describeValidNames("zzzzz", []), "no such field");
 });

@@ -1,7 +1,7 @@
 /**
  * Builds invalid-argument errors for all interfaces, such as "Invalid body.id 7: expected string".
  */
-import { beginOf } from "./begin-of.ts";
+import { truncateValue } from "./begin-of.ts";
 import { CronosError } from "./errors.ts";
 import { nearestName } from "./nearest-name.ts";
 
@@ -12,11 +12,11 @@ const valueCharsMax = 200;
  * Returns an INVALID_ARGUMENT error with the field, its value (unless undefined) and the
  * expectation.
  */
-export function invalid(field: string, value: unknown, expected: string): CronosError {
+export function invalidField(field: string, value: unknown, expected: string): CronosError {
   return refusal({ field, value, expected }, value === undefined ? "" : ` ${abbreviate(value)}`);
 }
 
-/** Works like invalid(), but also prints the value when it is undefined. */
+/** Works like invalidField(), but also prints the value when it is undefined. */
 export function invalidArgument(field: string, value: unknown, expected: string): CronosError {
   return refusal({ field, value, expected }, ` ${abbreviate(value)}`);
 }
@@ -33,7 +33,7 @@ function refusal(fault: Fault, text: string): CronosError {
 }
 
 /** Builds the "expected" text for an unknown field: the valid names and a spelling suggestion. */
-export function oneOfNames(name: string, known: readonly string[]): string {
+export function describeValidNames(name: string, known: readonly string[]): string {
   if (known.length === 0) return "no such field";
   if (known.length === 1) return `only ${known[0]}`;
   const nearest = nearestName(name, known);
@@ -46,18 +46,18 @@ export function oneOfNames(name: string, known: readonly string[]): string {
  * time.
  */
 export function abbreviate(value: unknown): string {
-  const text = written(value);
+  const text = formatValue(value);
   return text.length <= valueCharsMax ? text : `${text.slice(0, valueCharsMax)}…`;
 }
 
-function written(value: unknown): string {
+function formatValue(value: unknown): string {
   if (typeof value === "bigint") return `${value}n`;
   if (typeof value === "function") return "(a function)";
   // NaN and Infinity are null in JSON.
   if (typeof value === "number") return String(value);
   if (ArrayBuffer.isView(value)) return `(${value.byteLength} bytes)`;
   try {
-    return JSON.stringify(beginOf(value, valueCharsMax)) ?? String(value);
+    return JSON.stringify(truncateValue(value, valueCharsMax)) ?? String(value);
   } catch {
     // The value is circular, or nested more deeply than JSON.stringify() can handle.
     return "(nested deeply)";

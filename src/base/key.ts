@@ -7,7 +7,7 @@
  * FoundationDB's tuple layer uses the same trick).
  */
 import { assert } from "./assert.ts";
-import { latin1Of } from "./buffer-view.ts";
+import { decodeLatin1 } from "./buffer-view.ts";
 
 /** A binary string with one character per byte, which sorts in byte order. */
 export type Key = string;
@@ -119,7 +119,7 @@ export function joinKey(prefix: Key, rest: Key): Key {
   if (end > joined.length) return prefix + rest;
   for (let at = 0; at < length; at++) joined[at] = prefix.charCodeAt(at);
   for (let at = length; at < end; at++) joined[at] = rest.charCodeAt(at - length);
-  return latin1Of(joined, 0, end);
+  return decodeLatin1(joined, 0, end);
 }
 
 /**
@@ -143,7 +143,7 @@ export function keyFromBytes(bytes: Uint8Array): Key {
 }
 
 /** Returns the length of the common prefix of two keys. */
-export function sharedBytes(a: Key, b: Key): number {
+export function commonPrefixLength(a: Key, b: Key): number {
   const length = Math.min(a.length, b.length);
   let common = 0;
   while (common < length && a.charCodeAt(common) === b.charCodeAt(common)) common++;

@@ -14,7 +14,7 @@ export function getOrCreate<K, V>(map: MapLike<K, V>, key: K, create: () => NoIn
 }
 
 /** Appends `item` to the list at `key`. */
-export function pushTo<K, Item>(lists: Map<K, Item[]>, key: K, item: NoInfer<Item>): void {
+export function pushToMapList<K, Item>(lists: Map<K, Item[]>, key: K, item: NoInfer<Item>): void {
   const list = lists.get(key);
   if (list === undefined) lists.set(key, [item]);
   else list.push(item);

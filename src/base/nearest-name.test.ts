@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { editDistance, nearestName, slipFor } from "./nearest-name.ts";
+import { editDistance, nearestName, correctObviousTypo } from "./nearest-name.ts";
 
 test("editDistance() counts insertions, deletions and replacements", () => {
   const cases = [
@@ -24,7 +24,7 @@ test("nearestName() corrects a typo and returns undefined for an unrelated word"
   assert.equal(nearestName("colour", known), undefined);
 });
 
-test("slipFor() corrects only obvious typos", () => {
+test("correctObviousTypo() corrects only obvious typos", () => {
   const known = ["orders-eu", "email", "shard-a", "job-1"];
   const cases: readonly (readonly [string, string | undefined])[] = [
     ["oders-eu", "orders-eu"],
@@ -37,5 +37,5 @@ test("slipFor() corrects only obvious typos", () => {
     ["mail", "email"],
     ["gmail-in", undefined],
   ];
-  for (const [name, meant] of cases) assert.equal(slipFor(name, known), meant, name);
+  for (const [name, meant] of cases) assert.equal(correctObviousTypo(name, known), meant, name);
 });

@@ -20,17 +20,17 @@ export function nearestName(name: string, known: Iterable<string>): string | und
  * The minimum word length for a typo. Shorter words, such as "eu" and "us", often differ on
  * purpose.
  */
-const SLIP_LETTERS_MIN = 4;
+const TYPO_LETTERS_MIN = 4;
 
 /**
  * Returns the known name of which `name` is an obvious typo: one word has an extra, missing, wrong
  * or transposed letter. Names that differ in a number are never treated as typos.
  */
-export function slipFor(name: string, known: Iterable<string>): string | undefined {
-  return Array.from(known).find((each) => isSlip(name.toLowerCase(), each.toLowerCase()));
+export function correctObviousTypo(name: string, known: Iterable<string>): string | undefined {
+  return Array.from(known).find((each) => isObviousTypo(name.toLowerCase(), each.toLowerCase()));
 }
 
-function isSlip(name: string, known: string): boolean {
+function isObviousTypo(name: string, known: string): boolean {
   if (name === known) return true;
   const [parts, knownParts] = [name, known].map((text) => text.match(/\p{L}+|\P{L}+/gu) ?? []);
   if (parts?.length !== knownParts?.length) return false;
@@ -39,7 +39,7 @@ function isSlip(name: string, known: string): boolean {
     return part === other ? [] : [[part, other] as const];
   });
   const [[word, other] = ["", ""], ...more] = differing;
-  const isWord = /^\p{L}/u.test(word) && Math.min(word.length, other.length) >= SLIP_LETTERS_MIN;
+  const isWord = /^\p{L}/u.test(word) && Math.min(word.length, other.length) >= TYPO_LETTERS_MIN;
   if (!isWord || more.length > 0) return false;
   const edits = editDistance(word, other);
   return edits === 1 || (edits === 2 && sorted(word) === sorted(other));

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { numberText, textOfNumber } from "./number-text.ts";
+import { formatPlainDecimal, stringifyIfNumber } from "./number-text.ts";
 
-test("numberText() writes plain decimals without an exponent", () => {
+test("formatPlainDecimal() writes plain decimals without an exponent", () => {
   const cases: readonly (readonly [number | bigint, string])[] = [
     [5, "5"],
     [-0, "0"],
@@ -14,23 +14,23 @@ test("numberText() writes plain decimals without an exponent", () => {
     [-1.25e-8, "-0.0000000125"],
     [2n ** 64n, "18446744073709551616"],
   ];
-  for (const [value, text] of cases) assert.equal(numberText(value), text);
+  for (const [value, text] of cases) assert.equal(formatPlainDecimal(value), text);
   for (const value of [Number.NaN, Number.POSITIVE_INFINITY]) {
-    assert.throws(() => numberText(value), { code: "INVALID_ARGUMENT" });
+    assert.throws(() => formatPlainDecimal(value), { code: "INVALID_ARGUMENT" });
   }
 });
 
-test("numberText() is read back as the same number", () => {
+test("formatPlainDecimal() is read back as the same number", () => {
   const finite = fc.double({ noDefaultInfinity: true, noNaN: true });
   fc.assert(
     fc.property(finite, (value) => {
-      const text = numberText(value);
+      const text = formatPlainDecimal(value);
       assert.match(text, /^-?\d+(?:\.\d+)?$/);
       assert.equal(Number(text), value + 0);
     }),
   );
 });
 
-test("textOfNumber() leaves other values alone", () => {
-  assert.deepEqual([5, 5n, "5", undefined].map(textOfNumber), ["5", "5", "5", undefined]);
+test("stringifyIfNumber() leaves other values alone", () => {
+  assert.deepEqual([5, 5n, "5", undefined].map(stringifyIfNumber), ["5", "5", "5", undefined]);
 });

@@ -9,7 +9,7 @@ const withExponent = /^(-?)(\d)(?:\.(\d+))?e([+-]\d+)$/;
  * Returns text such as "-0.25" or "1000000000000000000000". Throws INVALID_ARGUMENT for NaN and
  * infinities.
  */
-export function numberText(value: number | bigint): string {
+export function formatPlainDecimal(value: number | bigint): string {
   if (typeof value === "number" && !Number.isFinite(value)) {
     throw invalidArgument("number", value, "a finite one");
   }
@@ -24,14 +24,14 @@ export function numberText(value: number | bigint): string {
 }
 
 /** Converts a number or bigint to decimal text, and returns any other value unchanged. */
-export function textOfNumber<Other>(value: number | bigint | Other): string | Other {
-  return typeof value === "number" || typeof value === "bigint" ? numberText(value) : value;
+export function stringifyIfNumber<Other>(value: number | bigint | Other): string | Other {
+  return typeof value === "number" || typeof value === "bigint" ? formatPlainDecimal(value) : value;
 }
 
-/** Applies textOfNumber() to every value of a record. */
-export function textsOfNumbers<Other = string>(
+/** Applies stringifyIfNumber() to every value of a record. */
+export function stringifyNumberValues<Other = string>(
   values: Readonly<Record<string, number | bigint | Other>>,
 ): Record<string, string | Other> {
   const entries = Object.entries(values);
-  return Object.fromEntries(entries.map(([name, value]) => [name, textOfNumber(value)]));
+  return Object.fromEntries(entries.map(([name, value]) => [name, stringifyIfNumber(value)]));
 }

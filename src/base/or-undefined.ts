@@ -1,7 +1,7 @@
 /** Turns exceptions into undefined, for callers that do not need the reason for a failure. */
 
 /** Returns the result of `attempt`, or undefined if it throws. */
-export function orUndefined<T>(attempt: () => T): T | undefined {
+export function tryOrUndefined<T>(attempt: () => T): T | undefined {
   try {
     return attempt();
   } catch {

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { CronosError } from "./errors.ts";
 import {
-  allApplied,
+  awaitAllWrites,
   isPartlyApplied,
   movedError,
   notRunError,
-  outcomeOf,
-  partlyApplied,
+  outcomeOfFailedCall,
+  partlyAppliedError,
   unknownOutcomeError,
   wasNotRun,
 } from "./outcome.ts";
@@ -21,17 +21,17 @@ for (const [error, outcome, afterSteps, isMarked] of [
   [new CronosError("ALREADY_EXISTS", "Duplicate key"), "done", "done", false],
 ] as const) {
   test(`"${error.message}" is ${outcome}, and ${afterSteps} after committed steps`, () => {
-    assert.equal(outcomeOf(error), outcome);
-    assert.equal(outcomeOf(partlyApplied(error)), afterSteps);
-    assert.equal(isPartlyApplied(partlyApplied(error)), isMarked);
+    assert.equal(outcomeOfFailedCall(error), outcome);
+    assert.equal(outcomeOfFailedCall(partlyAppliedError(error)), afterSteps);
+    assert.equal(isPartlyApplied(partlyAppliedError(error)), isMarked);
   });
 }
 
-test("allApplied() reports a refusal only if every write was refused", async () => {
+test("awaitAllWrites() reports a refusal only if every write was refused", async () => {
   const refused = () => Promise.reject(notRunError("Shard is down"));
-  assert.deepEqual(await allApplied([1, Promise.resolve(2)]), [1, 2]);
-  await assert.rejects(allApplied([refused(), refused()]), wasNotRun);
-  await assert.rejects(allApplied([refused(), 2]), isPartlyApplied);
+  assert.deepEqual(await awaitAllWrites([1, Promise.resolve(2)]), [1, 2]);
+  await assert.rejects(awaitAllWrites([refused(), refused()]), wasNotRun);
+  await assert.rejects(awaitAllWrites([refused(), 2]), isPartlyApplied);
   const lost = Promise.reject(unknownOutcomeError("Reply was lost"));
-  await assert.rejects(allApplied([refused(), lost]), /Reply was lost/);
+  await assert.rejects(awaitAllWrites([refused(), lost]), /Reply was lost/);
 });

@@ -12,11 +12,11 @@
  */
 import { CronosError, isCronosError } from "./errors.ts";
 
-export type Outcome = "done" | "not run" | "moved" | "unknown";
+export type FailedCallOutcome = "done" | "not run" | "moved" | "unknown";
 
 type Details = CronosError["details"];
 
-export function outcomeOf(error: unknown): Outcome {
+export function outcomeOfFailedCall(error: unknown): FailedCallOutcome {
   if (!isCronosError(error)) return "done";
   const { isAnswerLost, isMoving, wasRun } = error.details;
   if (isAnswerLost === true) return "unknown";
@@ -26,7 +26,7 @@ export function outcomeOf(error: unknown): Outcome {
 
 /** Returns whether the call has provably changed nothing, so that it may be sent again. */
 export function wasNotRun(error: unknown): boolean {
-  const outcome = outcomeOf(error);
+  const outcome = outcomeOfFailedCall(error);
   return outcome === "not run" || outcome === "moved";
 }
 
@@ -46,8 +46,8 @@ export function unknownOutcomeError(message: string): CronosError {
  * Returns the error to report when a call fails after committing some of its steps. The error must
  * not suggest that the whole call was refused, or the sender would repeat the committed steps.
  */
-export function partlyApplied(error: unknown): unknown {
-  if (!isCronosError(error) || isPartlyApplied(error) || outcomeOf(error) === "unknown")
+export function partlyAppliedError(error: unknown): unknown {
+  if (!isCronosError(error) || isPartlyApplied(error) || outcomeOfFailedCall(error) === "unknown")
     return error;
   if (error.kind !== "retry" && error.kind !== "closed" && error.code !== "TOO_LARGE") return error;
   const prefix = "The request was applied only in part";
@@ -61,8 +61,8 @@ export function partlyApplied(error: unknown): unknown {
 /**
  * Rethrows `error` marked as partly applied. Use it in catch() once an earlier step has committed.
  */
-export function failInPart(error: unknown): never {
-  throw partlyApplied(error);
+export function throwPartlyApplied(error: unknown): never {
+  throw partlyAppliedError(error);
 }
 
 export function isPartlyApplied(error: unknown): boolean {
@@ -73,11 +73,11 @@ export function isPartlyApplied(error: unknown): boolean {
  * Waits for all writes of one call, each of which commits by itself. If any fails, the error
  * describes the whole call.
  */
-export async function allApplied<T>(writes: readonly T[]): Promise<Awaited<T>[]> {
+export async function awaitAllWrites<T>(writes: readonly T[]): Promise<Awaited<T>[]> {
   const results = await Promise.allSettled(writes);
   const errors = results.flatMap((each): unknown[] => ("reason" in each ? [each.reason] : []));
   if (errors.length === 0) return Promise.all(writes);
-  const error = errors.find((each) => outcomeOf(each) === "unknown") ?? errors[0];
+  const error = errors.find((each) => outcomeOfFailedCall(each) === "unknown") ?? errors[0];
   const hasApplied = errors.length < writes.length || errors.some(isPartlyApplied);
-  throw hasApplied ? partlyApplied(error) : error;
+  throw hasApplied ? partlyAppliedError(error) : error;
 }

@@ -10,7 +10,7 @@ export class PermanentError extends Error {
  * Returns whether `error` is a PermanentError. Also matches by name, because a bundler or test
  * runner may load this package twice.
  */
-export function isPermanent(error: unknown): boolean {
+export function isPermanentError(error: unknown): boolean {
   try {
     return error instanceof PermanentError || (isError(error) && error.name === "PermanentError");
   } catch {

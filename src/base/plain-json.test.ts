@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { findFault, plainJson } from "./plain-json.ts";
+import { findJsonErrorOffset, parseJsonBytes } from "./plain-json.ts";
 
-test("plainJson() reports the position and cause of a syntax error", () => {
+test("parseJsonBytes() reports the position and cause of a syntax error", () => {
   const cases: readonly (readonly [string, string])[] = [
     ['{"a": 1,\r\n "b": “x”}', 'line 2, column 7 has a typographic quote; use "'],
     ["{'a': 1}", 'line 1, column 2 has a single quote; use "'],
@@ -18,11 +18,11 @@ test("plainJson() reports the position and cause of a syntax error", () => {
   ];
   for (const [text, says] of cases) {
     const refused = { code: "INVALID_ARGUMENT", message: `Body must be JSON: ${says}` };
-    assert.throws(() => plainJson(Buffer.from(text), "Body"), refused);
+    assert.throws(() => parseJsonBytes(Buffer.from(text), "Body"), refused);
   }
 });
 
-test("findFault() finds an error exactly when JSON.parse() does", () => {
+test("findJsonErrorOffset() finds an error exactly when JSON.parse() does", () => {
   const damaged = fc
     .tuple(fc.json(), fc.nat(), fc.constantFrom("", ",", '"', "}", "[", "\\", "1", " ", "\u0001"))
     .map(([text, at, put]) => {
@@ -31,8 +31,8 @@ test("findFault() finds an error exactly when JSON.parse() does", () => {
     });
   fc.assert(
     fc.property(fc.oneof(fc.json(), damaged), (text) => {
-      // findFault() returns the text's length both for valid JSON and for truncated JSON.
-      const isWhole = findFault(text) === text.length;
+      // findJsonErrorOffset() returns the text's length both for valid JSON and for truncated JSON.
+      const isWhole = findJsonErrorOffset(text) === text.length;
       let isRight = true;
       try {
         JSON.parse(text);
@@ -41,7 +41,7 @@ test("findFault() finds an error exactly when JSON.parse() does", () => {
       }
       if (isRight) assert.ok(isWhole, text);
       else if (isWhole) assert.throws(() => JSON.parse(text));
-      else assert.throws(() => JSON.parse(text.slice(0, findFault(text) + 1)));
+      else assert.throws(() => JSON.parse(text.slice(0, findJsonErrorOffset(text) + 1)));
     }),
   );
 });

@@ -3,7 +3,7 @@
  * runs.
  */
 import { CronosError } from "./errors.ts";
-import { placeIn, plainText } from "./plain-text.ts";
+import { formatLineAndColumn, decodeUserText } from "./plain-text.ts";
 
 /** Hints for invalid characters that editors or copy and paste commonly introduce. */
 const lookalikes: ReadonlyMap<string, string> = new Map([
@@ -19,23 +19,23 @@ const lookalikes: ReadonlyMap<string, string> = new Map([
 
 const blank = /[ \t\n\r]*/y;
 /** Matches a JSON string without its closing quote. */
-const begun = /"(?:[ !#-[\]-\uffff]|\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4}))*/y;
+const unclosedString = /"(?:[ !#-[\]-\uffff]|\\(?:["\\/bfnrt]|u[\dA-Fa-f]{4}))*/y;
 const number = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/;
-const scalar = new RegExp(`${begun.source}"|${number.source}|true|false|null`, "y");
+const scalar = new RegExp(`${unclosedString.source}"|${number.source}|true|false|null`, "y");
 
 /**
  * Decodes and parses JSON. Throws INVALID_ARGUMENT with the label `what`, the position and the
  * cause.
  */
-export function plainJson(bytes: Uint8Array, what: string): unknown {
-  return parsePart(plainText(bytes, what), what, placeIn);
+export function parseJsonBytes(bytes: Uint8Array, what: string): unknown {
+  return parseJsonFragment(decodeUserText(bytes, what), what, formatLineAndColumn);
 }
 
 /**
  * Parses JSON that is part of a larger text. `placeOf` describes an offset in `part` for error
  * messages.
  */
-export function parsePart(
+export function parseJsonFragment(
   part: string,
   what: string,
   placeOf: (part: string, at: number) => string,
@@ -43,13 +43,13 @@ export function parsePart(
   try {
     return JSON.parse(part);
   } catch (cause) {
-    const fault = faultIn(part, placeOf);
+    const fault = describeJsonError(part, placeOf);
     throw new CronosError("INVALID_ARGUMENT", `${what} must be JSON: ${fault}`, { cause });
   }
 }
 
-function faultIn(text: string, placeOf: (text: string, at: number) => string): string {
-  const at = findFault(text);
+function describeJsonError(text: string, placeOf: (text: string, at: number) => string): string {
+  const at = findJsonErrorOffset(text);
   if (at >= text.length) return `it ends too early, at ${placeOf(text, at)}`;
   const char = String.fromCodePoint(text.codePointAt(at) ?? 0);
   const isBehindComma = /,\s*$/.test(text.slice(0, at).slice(-100));
@@ -62,7 +62,7 @@ function faultIn(text: string, placeOf: (text: string, at: number) => string): s
  * Returns the offset of the first invalid character, or the text's length if it is valid or
  * truncated.
  */
-export function findFault(text: string): number {
+export function findJsonErrorOffset(text: string): number {
   const open: string[] = [];
   let at = 0;
   /** The expected token: a value, a member name, or the comma or bracket after a value. */
@@ -109,6 +109,6 @@ export function findFault(text: string): number {
 
 /** Returns the position of the error in an invalid string. */
 function endOfString(text: string, start: number): number {
-  begun.lastIndex = start;
-  return start + (begun.exec(text)?.[0].length ?? 0);
+  unclosedString.lastIndex = start;
+  return start + (unclosedString.exec(text)?.[0].length ?? 0);
 }

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { plainBytes, plainText } from "./plain-text.ts";
+import { normalizeToUtf8, decodeUserText } from "./plain-text.ts";
 
 const text = 'm,city=Köln s="x" 1\n';
 const little = Buffer.from(text, "utf16le");
 
-test("plainText() decodes UTF-8 and UTF-16, with or without a byte-order mark", () => {
+test("decodeUserText() decodes UTF-8 and UTF-16, with or without a byte-order mark", () => {
   const russian = Buffer.from("погода,город=Москва темп=1", "utf16le");
   const cases: readonly (readonly [string, Uint8Array, string])[] = [
     ["UTF-8", Buffer.from(text), text],
@@ -19,10 +19,11 @@ test("plainText() decodes UTF-8 and UTF-16, with or without a byte-order mark", 
     ["nothing", Buffer.alloc(0), ""],
     ["a zero in UTF-8", Buffer.from(`a\0${"b".repeat(60)}`), `a\0${"b".repeat(60)}`],
   ];
-  for (const [name, bytes, expected] of cases) assert.equal(plainText(bytes, name), expected, name);
+  for (const [name, bytes, expected] of cases)
+    assert.equal(decodeUserText(bytes, name), expected, name);
 });
 
-test("plainText() reports the position of a byte in another encoding", () => {
+test("decodeUserText() reports the position of a byte in another encoding", () => {
   const cases: readonly (readonly [Buffer, string])[] = [
     [Buffer.from("a\r\nbä", "latin1"), 'line 2, column 2 has the byte E4, "ä"'],
     [
@@ -32,29 +33,29 @@ test("plainText() reports the position of a byte in another encoding", () => {
   ];
   for (const [bytes, says] of cases) {
     const message = `Text must be UTF-8: ${says} in Windows-1252; save it as UTF-8`;
-    assert.throws(() => plainText(bytes, "Text"), { code: "INVALID_ARGUMENT", message });
+    assert.throws(() => decodeUserText(bytes, "Text"), { code: "INVALID_ARGUMENT", message });
   }
   const cut = Buffer.from("\ufeffab", "utf16le").subarray(0, 5);
-  assert.throws(() => plainBytes(cut), { code: "INVALID_ARGUMENT", message: /UTF-16/ });
+  assert.throws(() => normalizeToUtf8(cut), { code: "INVALID_ARGUMENT", message: /UTF-16/ });
 });
 
-test("plainText() round-trips any text with a byte-order mark, and UTF-16 lines without one", () => {
+test("decodeUserText() round-trips any text with a byte-order mark, and UTF-16 lines without one", () => {
   const tag = fc.string({ unit: "grapheme", maxLength: 3 });
   const line = tag.map((each) => `m,t=${each.replaceAll("\0", "")} v=1`);
   fc.assert(
     fc.property(line, (each) => {
       const marked = Buffer.from(`\ufeff${each}`, "utf16le");
       const saved = [Buffer.from(`\ufeff${each}`), marked, Buffer.from(marked).swap16()];
-      for (const bytes of saved) assert.equal(plainText(bytes, "Text"), each);
-      assert.equal(plainText(Buffer.from(each, "utf16le"), "Text"), each);
+      for (const bytes of saved) assert.equal(decodeUserText(bytes, "Text"), each);
+      assert.equal(decodeUserText(Buffer.from(each, "utf16le"), "Text"), each);
     }),
   );
 });
 
-test("plainText() recognizes UTF-16 with characters whose low byte is zero", () => {
+test("decodeUserText() recognizes UTF-16 with characters whose low byte is zero", () => {
   for (const tag of ["😀😀😀😀", "\u{10000}\u{10000}", "一一一", "a\u0300e\u0300o\u0300u\u0300"]) {
     const line = `m,t=${tag} v=1`;
-    assert.equal(plainText(Buffer.from(line, "utf16le"), "Text"), line);
-    assert.equal(plainText(Buffer.from(line, "utf16le").swap16(), "Text"), line);
+    assert.equal(decodeUserText(Buffer.from(line, "utf16le"), "Text"), line);
+    assert.equal(decodeUserText(Buffer.from(line, "utf16le").swap16(), "Text"), line);
   }
 });

@@ -28,10 +28,10 @@ const windows1252 = "€ ‚ƒ„…†‡ˆ‰Š‹Œ Ž  ‘’“”•–—
 /**
  * Converts text to UTF-8 without a byte-order mark. Unrecognized encodings are returned unchanged.
  */
-export function plainBytes(bytes: Uint8Array): Buffer {
+export function normalizeToUtf8(bytes: Uint8Array): Buffer {
   const given = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
   if (given[0] === 0xef && given[1] === 0xbb && given[2] === 0xbf) return given.subarray(3);
-  const encoding = utf16Of(given);
+  const encoding = detectUtf16(given);
   if (encoding === undefined) return given;
   try {
     return Buffer.from(new TextDecoder(encoding, { fatal: true }).decode(given));
@@ -45,9 +45,9 @@ export function plainBytes(bytes: Uint8Array): Buffer {
  * Decodes UTF-8 or UTF-16. Throws INVALID_ARGUMENT with the label `what` and the position of the
  * bad byte.
  */
-export function plainText(bytes: Uint8Array, what: string): string {
-  const plain = plainBytes(bytes);
-  const fault = notUtf8(plain);
+export function decodeUserText(bytes: Uint8Array, what: string): string {
+  const plain = normalizeToUtf8(bytes);
+  const fault = describeUtf8Error(plain);
   if (fault === undefined) return plain.toString("utf8");
   throw new CronosError("INVALID_ARGUMENT", `${what} must be UTF-8: ${fault}`);
 }
@@ -56,7 +56,7 @@ export function plainText(bytes: Uint8Array, what: string): string {
  * Describes the first UTF-8 error and its likely cause, or returns undefined if the bytes are
  * valid. `line` is the number of the first line.
  */
-export function notUtf8(bytes: Buffer, line = 1): string | undefined {
+export function describeUtf8Error(bytes: Buffer, line = 1): string | undefined {
   if (isUtf8(bytes)) return undefined;
   if (bytes[0] === 0x1f && bytes[1] === 0x8b) return "it is compressed with gzip";
   const text = bytes.toString("utf8");
@@ -68,12 +68,12 @@ export function notUtf8(bytes: Buffer, line = 1): string | undefined {
   const byte = bytes[Buffer.byteLength(text.slice(0, at))] ?? 0;
   const shown = windows1252[byte - 0x80] ?? String.fromCharCode(byte);
   const code = byte.toString(16).toUpperCase();
-  const place = placeIn(text, at, line);
+  const place = formatLineAndColumn(text, at, line);
   return `${place} has the byte ${code}, "${shown}" in Windows-1252; save it as UTF-8`;
 }
 
 /** Formats an offset in `text` as "line 3, column 7". Both numbers start at 1. */
-export function placeIn(text: string, at: number, line = 1): string {
+export function formatLineAndColumn(text: string, at: number, line = 1): string {
   const lines = text.slice(0, at).split(/\r\n?|\n/);
   return `line ${line + lines.length - 1}, column ${Array.from(lines.at(-1) ?? "").length + 1}`;
 }
@@ -83,7 +83,7 @@ function isReplacement(bytes: Buffer, at: number): boolean {
 }
 
 /** Detects UTF-16 from its byte-order mark or, if the length is even, from its zero bytes. */
-export function utf16Of(bytes: Buffer): "utf-16le" | "utf-16be" | undefined {
+export function detectUtf16(bytes: Buffer): "utf-16le" | "utf-16be" | undefined {
   const [first, second] = bytes;
   if (first === 0xff && second === 0xfe) return "utf-16le";
   if (first === 0xfe && second === 0xff) return "utf-16be";

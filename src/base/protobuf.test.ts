@@ -3,8 +3,8 @@ import { test } from "node:test";
 import {
   ProtobufReader,
   ProtobufWriter,
-  bytesField,
-  varintField,
+  encodeBytesField,
+  encodeVarintField,
   varintSize,
   writeVarint,
 } from "./protobuf.ts";
@@ -46,11 +46,11 @@ test("ProtobufReader reads back every varint", () => {
 
 test("ProtobufReader skips fields of every wire type", () => {
   const message = Buffer.concat([
-    varintField(1, 300),
-    bytesField(2, "two"),
+    encodeVarintField(1, 300),
+    encodeBytesField(2, "two"),
     Buffer.from([(3 << 3) | 1, 1, 2, 3, 4, 5, 6, 7, 8]),
     Buffer.from([(4 << 3) | 5, 1, 2, 3, 4]),
-    varintField(5, 1),
+    encodeVarintField(5, 1),
   ]);
   const reader = new ProtobufReader(message);
   const seen: number[] = [];
@@ -78,6 +78,6 @@ test("ProtobufWriter leaves out zeros", () => {
   const writer = new ProtobufWriter(20);
   writer.number(1, 0);
   writer.number(2, 5);
-  writer.raw(bytesField(3, "x"));
+  writer.raw(encodeBytesField(3, "x"));
   assert.equal(writer.message().toString("hex"), "10051a0178");
 });

@@ -124,7 +124,7 @@ export class ProtobufReader {
   view(): Uint8Array {
     const length = this.varint();
     const start = this.at;
-    this.#pass(length);
+    this.#advance(length);
     return this.bytes.subarray(start, this.at);
   }
 
@@ -137,13 +137,13 @@ export class ProtobufReader {
   skip(tag: number): void {
     const wireType = tag & 7;
     if (wireType === wireVarint) this.varint();
-    else if (wireType === wireBytes) this.#pass(this.varint());
-    else if (wireType === wireFixed64) this.#pass(8);
-    else if (wireType === wireFixed32) this.#pass(4);
+    else if (wireType === wireBytes) this.#advance(this.varint());
+    else if (wireType === wireFixed64) this.#advance(8);
+    else if (wireType === wireFixed32) this.#advance(4);
     else throw malformed(`wire type ${wireType} at byte ${this.at}`);
   }
 
-  #pass(count: number): void {
+  #advance(count: number): void {
     if (count < 0 || count > this.end - this.at) throw malformed("it ends inside a field");
     this.at += count;
   }
@@ -195,7 +195,7 @@ export class ProtobufWriter {
 }
 
 /** Encodes a length-delimited field that contains text or an encoded message. */
-export function bytesField(field: number, content: Uint8Array | string): Buffer {
+export function encodeBytesField(field: number, content: Uint8Array | string): Buffer {
   const bytes = typeof content === "string" ? Buffer.from(content, "utf8") : content;
   const tag = (field << 3) | wireBytes;
   const head = varintSize(tag) + varintSize(bytes.length);
@@ -205,7 +205,7 @@ export function bytesField(field: number, content: Uint8Array | string): Buffer 
 }
 
 /** Encodes a single varint field. */
-export function varintField(field: number, value: number): Buffer {
+export function encodeVarintField(field: number, value: number): Buffer {
   const tag = (field << 3) | wireVarint;
   const out = Buffer.allocUnsafe(varintSize(tag) + varintSize(value));
   writeVarint(out, writeVarint(out, 0, tag), value);

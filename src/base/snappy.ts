@@ -12,7 +12,7 @@
 const LITERAL_MAX = 65_536;
 
 /** Decompresses a block. Returns undefined if it is invalid or expands to more than `bytesMax`. */
-export function unpackSnappy(block: Buffer, bytesMax: number): Buffer | undefined {
+export function decompressSnappy(block: Buffer, bytesMax: number): Buffer | undefined {
   const [length, start] = readLength(block);
   if (length === undefined || length > bytesMax) return undefined;
   const out = Buffer.alloc(length);
@@ -60,7 +60,7 @@ function readLength(block: Buffer): [length: number | undefined, next: number] {
   return [undefined, 0];
 }
 
-export function packSnappy(bytes: Buffer): Buffer {
+export function encodeSnappy(bytes: Buffer): Buffer {
   const parts: Buffer[] = [];
   const head: number[] = [];
   let rest = bytes.length;

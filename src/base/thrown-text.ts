@@ -3,13 +3,14 @@
  * without a prototype, a revoked proxy, or an error whose getters throw.
  */
 import { isError } from "./any-realm.ts";
-import { beginOf } from "./begin-of.ts";
-import { orUndefined } from "./or-undefined.ts";
+import { truncateValue } from "./begin-of.ts";
+import { tryOrUndefined } from "./or-undefined.ts";
 
 const CAUSES_MAX = 4;
 const PART_CHARACTERS_MAX = 4096;
 /**
- * The limit on each message in thrownStack(), so that it cannot crowd out the frames and causes.
+ * The limit on each message in formatTruncatedStack(), so that it cannot crowd out the frames and
+ * causes.
  */
 const MESSAGE_CHARACTERS_MAX = 500;
 const FRAMES_CHARACTERS_MAX = 2500;
@@ -18,12 +19,12 @@ const FRAMES_CHARACTERS_MAX = 2500;
  * Summarizes an error and its causes, as in "TypeError: fetch failed, caused by Error: connect
  * ECONNREFUSED 127.0.0.1:80".
  */
-export function thrownText(thrown: unknown): string {
+export function formatErrorSummary(thrown: unknown): string {
   return withCauses(thrown).map(summaryOf).join(", caused by ");
 }
 
 /** Returns the full stack traces of an error and its causes, for logging. */
-export function thrownTrace(thrown: unknown): string {
+export function formatErrorTrace(thrown: unknown): string {
   const traces = withCauses(thrown).map((each) => stackOf(each) ?? summaryOf(each));
   return traces.join("\nCaused by ");
 }
@@ -32,14 +33,14 @@ export function thrownTrace(thrown: unknown): string {
  * Returns truncated stack traces of an error and its causes for storage, or undefined if the thrown
  * value has no stack.
  */
-export function thrownStack(thrown: unknown): string | undefined {
+export function formatTruncatedStack(thrown: unknown): string | undefined {
   if (stackOf(thrown) === undefined) return undefined;
   const traces = withCauses(thrown).map((each) => shortened(stackOf(each) ?? summaryOf(each)));
   return traces.join("\nCaused by ").toWellFormed();
 }
 
 function stackOf(value: unknown): string | undefined {
-  const stack = orUndefined(() => (isError(value) ? value.stack : undefined));
+  const stack = tryOrUndefined(() => (isError(value) ? value.stack : undefined));
   return typeof stack === "string" ? stack : undefined;
 }
 
@@ -57,7 +58,7 @@ function cut(text: string, charactersMax: number): string {
 function withCauses(thrown: unknown): unknown[] {
   const chain = [thrown];
   while (chain.length <= CAUSES_MAX) {
-    const cause = orUndefined(() => causeOf(chain.at(-1)));
+    const cause = tryOrUndefined(() => causeOf(chain.at(-1)));
     if (cause === undefined || chain.includes(cause)) break;
     chain.push(cause);
   }
@@ -72,11 +73,11 @@ function causeOf(error: unknown): unknown {
 }
 
 function summaryOf(value: unknown): string {
-  const text = orUndefined(() => {
+  const text = tryOrUndefined(() => {
     if (isError(value)) return `${value.name}: ${value.message}`;
-    const own = orUndefined(() => String(value));
+    const own = tryOrUndefined(() => String(value));
     if (own !== undefined && own !== "[object Object]") return own;
-    return JSON.stringify(beginOf(value, PART_CHARACTERS_MAX), (_, part: unknown) => {
+    return JSON.stringify(truncateValue(value, PART_CHARACTERS_MAX), (_, part: unknown) => {
       return typeof part === "bigint" ? String(part) : part;
     });
   });

@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "./assert.ts";
 import { HOUR_MS, MINUTE_MS } from "./calendar.ts";
-import { namedZone, TIME_MAX, timeOfLocal } from "./time-zone.ts";
+import { findTimeZone, TIME_MAX, localTimeToInstant } from "./time-zone.ts";
 
-test("namedZone() accepts names in any case, and no offsets", () => {
-  assert.equal(namedZone("europe/BERLIN")?.name, "Europe/Berlin");
-  assert.equal(namedZone("Etc/GMT+3")?.offsetAt(0), -3 * HOUR_MS);
-  assert.equal(namedZone("Asia/Tokyo")?.offsetAt(TIME_MAX), 9 * HOUR_MS);
+test("findTimeZone() accepts names in any case, and no offsets", () => {
+  assert.equal(findTimeZone("europe/BERLIN")?.name, "Europe/Berlin");
+  assert.equal(findTimeZone("Etc/GMT+3")?.offsetAt(0), -3 * HOUR_MS);
+  assert.equal(findTimeZone("Asia/Tokyo")?.offsetAt(TIME_MAX), 9 * HOUR_MS);
   for (const name of ["Mars/Olympus", "", "+01:00", "a b", "Asia/To\u212Ayo"]) {
-    assert.equal(namedZone(name), undefined, name);
+    assert.equal(findTimeZone(name), undefined, name);
   }
 });
 
@@ -24,16 +24,25 @@ test("offsetAt() changes at the instant at which the clocks change", () => {
     ["America/Recife", "2000-10-15T02:00Z", -120, -180],
   ] as const;
   for (const [name, at, before, after] of changes) {
-    const zone = must(namedZone(name));
+    const zone = must(findTimeZone(name));
     const offsets = [-1, 0].map((ms) => zone.offsetAt(Date.parse(at) + ms) / MINUTE_MS);
     assert.deepEqual(offsets, [before, after], `${name} ${at}`);
   }
 });
 
-test("timeOfLocal() moves skipped times forward, and resolves ambiguous times to the earlier instant", () => {
-  const zone = must(namedZone("Europe/Berlin"));
-  assert.equal(timeOfLocal(zone, Date.UTC(2024, 2, 31, 2, 30)), Date.UTC(2024, 2, 31, 1, 30));
-  assert.equal(timeOfLocal(zone, Date.UTC(2024, 9, 27, 2, 30)), Date.UTC(2024, 9, 27, 0, 30));
-  assert.equal(timeOfLocal(zone, Date.UTC(2024, 9, 27, 3, 30)), Date.UTC(2024, 9, 27, 2, 30));
-  assert.equal(timeOfLocal(zone, Date.UTC(2024, 6, 1)), Date.UTC(2024, 5, 30, 22));
+test("localTimeToInstant() moves skipped times forward, and resolves ambiguous times to the earlier instant", () => {
+  const zone = must(findTimeZone("Europe/Berlin"));
+  assert.equal(
+    localTimeToInstant(zone, Date.UTC(2024, 2, 31, 2, 30)),
+    Date.UTC(2024, 2, 31, 1, 30),
+  );
+  assert.equal(
+    localTimeToInstant(zone, Date.UTC(2024, 9, 27, 2, 30)),
+    Date.UTC(2024, 9, 27, 0, 30),
+  );
+  assert.equal(
+    localTimeToInstant(zone, Date.UTC(2024, 9, 27, 3, 30)),
+    Date.UTC(2024, 9, 27, 2, 30),
+  );
+  assert.equal(localTimeToInstant(zone, Date.UTC(2024, 6, 1)), Date.UTC(2024, 5, 30, 22));
 });

@@ -21,7 +21,7 @@ export interface NamedZone extends TimeZone {
 
 export const utc: TimeZone = { isUtc: true, offsetAt: () => 0 };
 
-export function fixedZone(offsetMs: number): TimeZone {
+export function fixedOffsetZone(offsetMs: number): TimeZone {
   return offsetMs === 0 ? utc : { isUtc: false, offsetAt: () => offsetMs };
 }
 
@@ -32,7 +32,7 @@ const zones = new Map<string, NamedZone>();
  * Looks up a zone by name, ignoring case. Returns undefined for unknown names and offsets like
  * +01:00.
  */
-export function namedZone(name: string): NamedZone | undefined {
+export function findTimeZone(name: string): NamedZone | undefined {
   if (!/^[A-Za-z][\w+/-]*$/.test(name)) return undefined;
   const key = name.toLowerCase();
   try {
@@ -44,7 +44,7 @@ export function namedZone(name: string): NamedZone | undefined {
 }
 
 /** Returns the city in a zone name, such as "New_York" for "America/New_York". */
-export function townOf(name: string): string {
+export function cityOfTimeZone(name: string): string {
   return name.slice(name.lastIndexOf("/") + 1);
 }
 
@@ -52,7 +52,7 @@ export function townOf(name: string): string {
  * Converts a local time to Unix ms, or NaN if it is out of range. A time that occurs twice resolves
  * to the first occurrence, and a skipped time moves forward by the length of the gap.
  */
-export function timeOfLocal(zone: TimeZone, local: number): number {
+export function localTimeToInstant(zone: TimeZone, local: number): number {
   if (!(Math.abs(local) <= TIME_MAX)) return Number.NaN;
   if (zone.isUtc) return local;
   const before = zone.offsetAt(local - DAY_MS);

@@ -13,6 +13,6 @@ export function countWork(units: number): void {
 }
 
 /** Counts one pass over text or bytes. */
-export function countBytes(length: number): void {
+export function countWorkForBytes(length: number): void {
   workMeter.done += 1 + length / BYTES_PER_UNIT;
 }

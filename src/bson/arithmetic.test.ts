@@ -11,7 +11,7 @@ import {
   round,
   subtract,
   toDecimal,
-  toWhole,
+  toExactBigInt,
 } from "./arithmetic.ts";
 import type { BsonNumber } from "./arithmetic.ts";
 import { decimalOf } from "./decimal-arithmetic.ts";
@@ -119,10 +119,10 @@ test("absolute() returns undefined for the smallest int64", () => {
   assert.equal(shown(absolute(decimal(-15n, -1))), "15e-1");
 });
 
-test("toDecimal() gives a double 15 digits, and toWhole() takes whole numbers of all types", () => {
+test("toDecimal() gives a double 15 digits, and toExactBigInt() takes whole numbers of all types", () => {
   assert.equal(shown(writeDecimal(toDecimal(2.5))), "250000000000000e-14");
-  assert.equal(toWhole(new Double(5)), 5n);
-  assert.equal(toWhole(decimal(-50n, -1)), -5n);
-  assert.equal(toWhole(decimal(55n, -1)), undefined);
-  assert.equal(toWhole(Number.NaN), undefined);
+  assert.equal(toExactBigInt(new Double(5)), 5n);
+  assert.equal(toExactBigInt(decimal(-50n, -1)), -5n);
+  assert.equal(toExactBigInt(decimal(55n, -1)), undefined);
+  assert.equal(toExactBigInt(Number.NaN), undefined);
 });

@@ -13,7 +13,7 @@ import {
   decimalNaN,
   decimalOf,
   divideDecimals,
-  fullDecimal,
+  padToFullPrecision,
   infiniteDecimal,
   multiplyDecimals,
   negateDecimal,
@@ -23,12 +23,12 @@ import {
 import type { RoundingMode } from "./decimal-arithmetic.ts";
 import { decimalToDouble, readDecimal, writeDecimal } from "./decimal.ts";
 import type { Decimal } from "./decimal.ts";
-import { Decimal128, Double, doubleOf, isInt32 } from "./types.ts";
+import { Decimal128, Double, toBsonDouble, isInt32 } from "./types.ts";
 
 export type BsonNumber = number | bigint | Double | Decimal128;
 
 /** Returns the integer as an int32 if it fits, and otherwise as an int64. */
-export function shortestInt(value: bigint): number | bigint {
+export function narrowestInteger(value: bigint): number | bigint {
   const short = Number(value);
   return isInt32(short) ? short : value;
 }
@@ -46,7 +46,7 @@ export function toDouble(value: BsonNumber): number {
 }
 
 /** Converts a number of any type to a bigint. Returns undefined if its value is not an integer. */
-export function toWhole(value: BsonNumber): bigint | undefined {
+export function toExactBigInt(value: BsonNumber): bigint | undefined {
   if (typeof value === "bigint") return value;
   if (!(value instanceof Decimal128)) {
     const double = toDouble(value);
@@ -119,7 +119,7 @@ function calculate(
   if (a instanceof Decimal128 || b instanceof Decimal128) {
     return writeDecimal(decimal(toDecimal(a), toDecimal(b)));
   }
-  if (!isInteger(a) || !isInteger(b)) return doubleOf(double(toDouble(a), toDouble(b)));
+  if (!isInteger(a) || !isInteger(b)) return toBsonDouble(double(toDouble(a), toDouble(b)));
   if (typeof a === "number" && typeof b === "number") {
     const short = double(a, b) + 0;
     return isInt32(short) ? short : whole(BigInt(a), BigInt(b));
@@ -130,7 +130,7 @@ function calculate(
 
 function calculateWidely(operation: Operation, a: BsonNumber, b: BsonNumber): BsonNumber {
   const result = calculate(operation, a, b);
-  return result ?? doubleOf(operation.double(toDouble(a), toDouble(b)));
+  return result ?? toBsonDouble(operation.double(toDouble(a), toDouble(b)));
 }
 
 /** Returns the sum, or undefined on int64 overflow. */
@@ -163,7 +163,7 @@ export function divide(a: BsonNumber, b: BsonNumber): BsonNumber {
   if (a instanceof Decimal128 || b instanceof Decimal128) {
     return writeDecimal(divideDecimals(toDecimal(a), toDecimal(b)));
   }
-  return doubleOf(toDouble(a) / toDouble(b));
+  return toBsonDouble(toDouble(a) / toDouble(b));
 }
 
 /** Returns the remainder, which has the sign of `a`. The caller must reject b = 0. */
@@ -171,7 +171,7 @@ export function modulo(a: BsonNumber, b: BsonNumber): BsonNumber {
   if (a instanceof Decimal128 || b instanceof Decimal128) {
     return writeDecimal(remainderOfDecimals(toDecimal(a), toDecimal(b)));
   }
-  if (!isInteger(a) || !isInteger(b)) return doubleOf(toDouble(a) % toDouble(b));
+  if (!isInteger(a) || !isInteger(b)) return toBsonDouble(toDouble(a) % toDouble(b));
   if (typeof a === "number" && typeof b === "number") return (a % b) + 0;
   return BigInt(a) % BigInt(b);
 }
@@ -188,7 +188,7 @@ export function absolute(value: BsonNumber): BsonNumber | undefined {
     const decimal = readDecimal(value);
     return decimal.kind === "nan" ? value : writeDecimal({ ...decimal, isNegative: false });
   }
-  if (!isInteger(value)) return doubleOf(Math.abs(toDouble(value)));
+  if (!isInteger(value)) return toBsonDouble(Math.abs(toDouble(value)));
   if (typeof value === "bigint") {
     if (value === INT64_MIN) return undefined;
     return value < 0n ? -value : value;
@@ -205,24 +205,24 @@ export function round(value: BsonNumber, mode: RoundingMode, places = 0): BsonNu
   if (isInteger(value)) {
     if (places >= 0) return value;
     const rounded = quantizeDecimal(toDecimal(value), -places, mode);
-    const whole = toWhole(writeDecimal(rounded)) ?? 0n;
+    const whole = toExactBigInt(writeDecimal(rounded)) ?? 0n;
     if (!isInt64(whole)) return undefined;
-    return typeof value === "bigint" ? whole : shortestInt(whole);
+    return typeof value === "bigint" ? whole : narrowestInteger(whole);
   }
   if (value instanceof Decimal128) {
     const decimal = readDecimal(value);
     const rounded = quantizeDecimal(decimal, -places, mode);
-    return writeDecimal(rounded.kind === "nan" ? fullDecimal(decimal) : rounded);
+    return writeDecimal(rounded.kind === "nan" ? padToFullPrecision(decimal) : rounded);
   }
   const double = toDouble(value);
   const isWhole = Number.isInteger(double) && places >= 0;
   if (isWhole || !Number.isFinite(double)) return value;
   const quick = roundQuickly(double, mode, places);
-  if (quick !== undefined) return doubleOf(quick);
+  if (quick !== undefined) return toBsonDouble(quick);
   const decimal = quantizeDecimal(toDecimal(value, 34), -places, mode);
   // Rounding beyond the 34th significant digit leaves the value unchanged.
   if (decimal.kind === "nan") return value;
-  return doubleOf(decimalToDouble(writeDecimal(decimal)));
+  return toBsonDouble(decimalToDouble(writeDecimal(decimal)));
 }
 
 const PLACES_QUICK_MAX = 15;

@@ -3,12 +3,12 @@
  * difference ends the walk, so a small operand is cheap however large the stored value is.
  */
 import { countWork } from "../base/work-meter.ts";
-import { compareUtf8, compareValues, forParts } from "./compare.ts";
-import type { CompareText } from "./compare.ts";
+import { compareUtf8, compareValues, comparatorForNestedValues } from "./compare.ts";
+import type { StringComparator } from "./compare.ts";
 import { classOfType } from "./ordered-key.ts";
-import { Elements, readValue } from "./read.ts";
+import { ElementCursor, readValue } from "./read.ts";
 import type { RawValue } from "./read.ts";
-import { bsonTypes, typeOf } from "./types.ts";
+import { bsonTypes, bsonTypeOf } from "./types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "./types.ts";
 
 /** The longest string that is compared byte by byte. For longer strings, decoding is faster. */
@@ -18,19 +18,23 @@ const SHORT_TEXT = 64;
  * Compares like compareValues(), except that every occurrence of a duplicate field name is
  * compared.
  */
-export function compareRaw(raw: RawValue, value: BsonValue, compareText?: CompareText): number {
+export function compareRaw(
+  raw: RawValue,
+  value: BsonValue,
+  compareText?: StringComparator,
+): number {
   return compareClasses(raw, value) || compareInClass(raw, value, compareText);
 }
 
 function compareClasses({ type }: RawValue, value: BsonValue): number {
-  const other = typeOf(value);
+  const other = bsonTypeOf(value);
   return type === other ? 0 : classOfType(type) - classOfType(other);
 }
 
-function compareInClass(raw: RawValue, value: BsonValue, compareText?: CompareText): number {
+function compareInClass(raw: RawValue, value: BsonValue, compareText?: StringComparator): number {
   const { bytes, type, at, end } = raw;
   if (type === bsonTypes.array || type === bsonTypes.document) {
-    const inParts = compareText && forParts(compareText);
+    const inParts = compareText && comparatorForNestedValues(compareText);
     if (type === bsonTypes.array) return compareElements(raw, value as BsonArray, inParts);
     return compareFields(raw, value as BsonDocument, inParts);
   }
@@ -39,8 +43,8 @@ function compareInClass(raw: RawValue, value: BsonValue, compareText?: CompareTe
   return compareValues(readValue(raw), value, compareText);
 }
 
-function compareElements(raw: RawValue, array: BsonArray, compareText?: CompareText): number {
-  const elements = new Elements(raw.bytes, raw.at);
+function compareElements(raw: RawValue, array: BsonArray, compareText?: StringComparator): number {
+  const elements = new ElementCursor(raw.bytes, raw.at);
   for (let at = 0; at < array.length; at++) {
     countWork(1);
     if (!elements.next()) return -1;
@@ -50,8 +54,12 @@ function compareElements(raw: RawValue, array: BsonArray, compareText?: CompareT
   return Number(elements.next());
 }
 
-function compareFields(raw: RawValue, document: BsonDocument, compareText?: CompareText): number {
-  const elements = new Elements(raw.bytes, raw.at);
+function compareFields(
+  raw: RawValue,
+  document: BsonDocument,
+  compareText?: StringComparator,
+): number {
+  const elements = new ElementCursor(raw.bytes, raw.at);
   for (const [name, value] of document) {
     countWork(1);
     if (!elements.next()) return -1;
@@ -64,7 +72,7 @@ function compareFields(raw: RawValue, document: BsonDocument, compareText?: Comp
   return Number(elements.next());
 }
 
-function compareName(element: Elements, name: string): number {
+function compareName(element: ElementCursor, name: string): number {
   const { bytes, nameAt, nameEnd } = element;
   const isSame = nameEnd - nameAt === name.length && hasShortAscii(bytes, nameAt, name);
   return isSame ? 0 : compareUtf8(element.name, name);

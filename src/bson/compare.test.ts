@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { documentOf } from "../../test/support/documents-fixture.ts";
-import { areEqual, compareUtf8, compareValues, isNested } from "./compare.ts";
+import { areEqual, compareUtf8, compareValues, isDocumentOrArray } from "./compare.ts";
 import { parseDecimal } from "./decimal-text.ts";
 import { orderedKey } from "./ordered-key.ts";
 import {
@@ -91,7 +91,7 @@ test("compareUtf8() sorts by UTF-8 bytes", () => {
   fc.assert(property, { numRuns: 2_000 });
 });
 
-test("isNested() is true for documents and arrays", () => {
-  const nested = [documentOf({}), [], "a", null, undefined].filter(isNested);
+test("isDocumentOrArray() is true for documents and arrays", () => {
+  const nested = [documentOf({}), [], "a", null, undefined].filter(isDocumentOrArray);
   assert.equal(nested.length, 2);
 });

@@ -3,29 +3,29 @@
  * ordered-key.ts, except that strings may be compared with a collation.
  */
 import { compareKeys } from "../base/key.ts";
-import { countBytes, countWork, workMeter } from "../base/work-meter.ts";
+import { countWorkForBytes, countWork, workMeter } from "../base/work-meter.ts";
 import { classOfType, orderedKey, typeClasses } from "./ordered-key.ts";
-import { BsonSymbol, Decimal128, Double, isArray, isDocument, typeOf } from "./types.ts";
+import { BsonSymbol, Decimal128, Double, isArray, isDocument, bsonTypeOf } from "./types.ts";
 import type { Binary, BsonArray, BsonDate, BsonDocument, BsonValue, ObjectId } from "./types.ts";
 
 /** A string comparator, which returns a negative number, 0 or a positive number. */
-export interface CompareText {
+export interface StringComparator {
   (a: string, b: string): number;
   /**
    * A variant that returns NaN for strings so long that they need inSteps(). Only slow comparators
    * have it.
    */
-  readonly unlessLong?: CompareText;
+  readonly unlessLong?: StringComparator;
   readonly inSteps?: (a: string, b: string) => Generator<undefined, number, undefined>;
   /**
    * Returns a comparator whose calls all share the work limit of one comparison. Absent if there is
    * no limit.
    */
-  readonly forParts?: () => CompareText;
+  readonly forParts?: () => StringComparator;
 }
 
 /** Returns the comparator to use for all strings within one comparison of arrays or documents. */
-export function forParts(compareText: CompareText): CompareText {
+export function comparatorForNestedValues(compareText: StringComparator): StringComparator {
   return compareText.forParts?.() ?? compareText;
 }
 
@@ -36,14 +36,14 @@ export function forParts(compareText: CompareText): CompareText {
 export function compareValues(
   a: BsonValue | undefined,
   b: BsonValue | undefined,
-  compareText: CompareText = compareUtf8,
+  compareText: StringComparator = compareUtf8,
 ): number {
   if (typeof a === "string" && typeof b === "string") return compareText(a, b);
   if (typeof a === "number" && typeof b === "number") return compareNumbers(a, b);
   return compareAny(a ?? null, b ?? null, compareText);
 }
 
-/** The number of work units after which compareUnlessLong() gives up. */
+/** The number of work units after which compareWithinBudget() gives up. */
 const SHORT_WORK = 8_192;
 /** Comparisons of arrays and documents give up and return NaN once `workMeter` exceeds `stopAt`. */
 const limit = { stopAt: Number.POSITIVE_INFINITY };
@@ -52,10 +52,10 @@ const limit = { stopAt: Number.POSITIVE_INFINITY };
  * Compares like compareValues(), but returns undefined if that would be slow because of a long
  * common prefix or long collated strings.
  */
-export function compareUnlessLong(
+export function compareWithinBudget(
   a: BsonValue,
   b: BsonValue,
-  compareText?: CompareText,
+  compareText?: StringComparator,
 ): number | undefined {
   const isPlainText = typeof a === "string" && compareText === undefined;
   if (typeof a === "number" || isPlainText) return compareValues(a, b);
@@ -63,7 +63,9 @@ export function compareUnlessLong(
   try {
     const order = compareValues(a, b, compareText?.unlessLong ?? compareText);
     if (!Number.isNaN(order)) return order;
-    return isNested(a) || classOfType(typeOf(a)) === typeClasses.string ? undefined : order;
+    return isDocumentOrArray(a) || classOfType(bsonTypeOf(a)) === typeClasses.string
+      ? undefined
+      : order;
   } finally {
     limit.stopAt = Number.POSITIVE_INFINITY;
   }
@@ -73,17 +75,18 @@ export function compareUnlessLong(
 export function areEqual(
   a: BsonValue | undefined,
   b: BsonValue | undefined,
-  compareText?: CompareText,
+  compareText?: StringComparator,
 ): boolean {
   return compareValues(a, b, compareText) === 0;
 }
 
-function compareAny(a: BsonValue, b: BsonValue, compareText: CompareText): number {
+function compareAny(a: BsonValue, b: BsonValue, compareText: StringComparator): number {
   if (a === b) return 0;
-  if (isDocument(a) && isDocument(b)) return compareDocuments(a, b, forParts(compareText));
-  if (isArray(a) && isArray(b)) return compareArrays(a, b, forParts(compareText));
-  const classOfA = classOfType(typeOf(a));
-  const order = classOfA - classOfType(typeOf(b));
+  if (isDocument(a) && isDocument(b))
+    return compareDocuments(a, b, comparatorForNestedValues(compareText));
+  if (isArray(a) && isArray(b)) return compareArrays(a, b, comparatorForNestedValues(compareText));
+  const classOfA = classOfType(bsonTypeOf(a));
+  const order = classOfA - classOfType(bsonTypeOf(b));
   if (order !== 0) return order;
   switch (classOfA) {
     case typeClasses.number: {
@@ -92,7 +95,7 @@ function compareAny(a: BsonValue, b: BsonValue, compareText: CompareText): numbe
       return x === undefined || y === undefined ? compareDecimals(a, b) : compareNumbers(x, y);
     }
     case typeClasses.string:
-      return compareText(textOf(a), textOf(b));
+      return compareText(stringOrSymbolText(a), stringOrSymbolText(b));
     case typeClasses.date:
       return (a as BsonDate).ms - (b as BsonDate).ms;
     case typeClasses.objectId:
@@ -165,25 +168,25 @@ function compareByKeys(a: BsonValue, b: BsonValue): number {
 }
 
 /** Returns the text of a string or BSON symbol. */
-export function textOf(value: BsonValue): string {
+export function stringOrSymbolText(value: BsonValue): string {
   return value instanceof BsonSymbol ? value.text : (value as string);
 }
 
 function compareBinary(a: Binary, b: Binary): number {
-  countBytes(Math.min(a.bytes.length, b.bytes.length));
+  countWorkForBytes(Math.min(a.bytes.length, b.bytes.length));
   return a.bytes.length - b.bytes.length || a.subtype - b.subtype || a.bytes.compare(b.bytes);
 }
 
 /**
  * Compares documents field by field: first the value's type class, then the name, then the value.
  */
-function compareDocuments(a: BsonDocument, b: BsonDocument, compareText: CompareText): number {
+function compareDocuments(a: BsonDocument, b: BsonDocument, compareText: StringComparator): number {
   const others = b.entries();
   for (const field of a) {
     if (++workMeter.done > limit.stopAt) return Number.NaN;
     const other = others.next().value;
     if (other === undefined) return 1;
-    if (field[0] !== other[0]) return compareFieldHeads(field, other);
+    if (field[0] !== other[0]) return compareFieldTypeAndName(field, other);
     const order = compareValues(field[1], other[1], compareText);
     if (order !== 0) return order;
   }
@@ -195,12 +198,12 @@ type Field = readonly [name: string, value: BsonValue];
 /**
  * Orders two fields by type class and name. Returns 0 for equal names, so that the values decide.
  */
-export function compareFieldHeads(a: Field, b: Field): number {
+export function compareFieldTypeAndName(a: Field, b: Field): number {
   if (a[0] === b[0]) return 0;
-  return classOfType(typeOf(a[1])) - classOfType(typeOf(b[1])) || compareUtf8(a[0], b[0]);
+  return classOfType(bsonTypeOf(a[1])) - classOfType(bsonTypeOf(b[1])) || compareUtf8(a[0], b[0]);
 }
 
-function compareArrays(a: BsonArray, b: BsonArray, compareText: CompareText): number {
+function compareArrays(a: BsonArray, b: BsonArray, compareText: StringComparator): number {
   const length = Math.min(a.length, b.length);
   for (let at = 0; at < length; at++) {
     if (++workMeter.done > limit.stopAt) return Number.NaN;
@@ -210,6 +213,6 @@ function compareArrays(a: BsonArray, b: BsonArray, compareText: CompareText): nu
   return a.length - b.length;
 }
 
-export function isNested(value: BsonValue | undefined): value is BsonDocument | BsonArray {
+export function isDocumentOrArray(value: BsonValue | undefined): value is BsonDocument | BsonArray {
   return isDocument(value) || isArray(value);
 }

@@ -2,10 +2,10 @@
  * IEEE 754 decimal arithmetic with 34 digits and half-to-even rounding. An exact result keeps the
  * preferred exponent of its operands (1.20 + 1.3 = 2.50); an inexact result has 34 digits.
  */
-import { DIGITS_MAX, EXPONENT_MAX, EXPONENT_MIN } from "./decimal.ts";
+import { DECIMAL_DIGITS_MAX, EXPONENT_MAX, EXPONENT_MIN } from "./decimal.ts";
 import type { Decimal, FiniteDecimal } from "./decimal.ts";
 
-const fullCoefficient = 10n ** BigInt(DIGITS_MAX);
+const fullCoefficient = 10n ** BigInt(DECIMAL_DIGITS_MAX);
 
 export const decimalNaN: Decimal = { kind: "nan" };
 
@@ -24,11 +24,11 @@ type Parts = Omit<FiniteDecimal, "kind">;
 /** Rounds half to even to the nearest decimal128. A number that is too large becomes infinite. */
 export function roundedDecimal({ isNegative, coefficient, exponent }: Parts): Decimal {
   const digits = countDigits(coefficient);
-  const extra = Math.max(digits - DIGITS_MAX, EXPONENT_MIN - exponent, 0);
+  const extra = Math.max(digits - DECIMAL_DIGITS_MAX, EXPONENT_MIN - exponent, 0);
   let rounded = coefficient;
   let power = exponent + extra;
   if (extra > digits) rounded = 0n;
-  else if (extra > 0) rounded = divideToEven(coefficient, 10n ** BigInt(extra));
+  else if (extra > 0) rounded = divideRoundHalfEven(coefficient, 10n ** BigInt(extra));
   if (rounded === fullCoefficient) {
     rounded /= 10n;
     power++;
@@ -37,7 +37,7 @@ export function roundedDecimal({ isNegative, coefficient, exponent }: Parts): De
     const missing = power - EXPONENT_MAX;
     power = EXPONENT_MAX;
     if (rounded !== 0n) {
-      if (countDigits(rounded) + missing > DIGITS_MAX) return infiniteDecimal(isNegative);
+      if (countDigits(rounded) + missing > DECIMAL_DIGITS_MAX) return infiniteDecimal(isNegative);
       rounded *= 10n ** BigInt(missing);
     }
   }
@@ -49,16 +49,19 @@ export function countDigits(coefficient: bigint): number {
 }
 
 /** Divides and rounds half to even. Neither operand may be negative. */
-export function divideToEven(value: bigint, by: bigint): bigint {
+export function divideRoundHalfEven(value: bigint, by: bigint): bigint {
   const quotient = value / by;
   const twice = 2n * (value - quotient * by);
   return twice > by || (twice === by && (quotient & 1n) === 1n) ? quotient + 1n : quotient;
 }
 
 /** Pads the coefficient with zeros to the maximum number of digits, without changing the value. */
-export function fullDecimal(value: Decimal): Decimal {
+export function padToFullPrecision(value: Decimal): Decimal {
   if (value.kind !== "finite" || value.coefficient === 0n) return value;
-  const more = Math.min(DIGITS_MAX - countDigits(value.coefficient), value.exponent - EXPONENT_MIN);
+  const more = Math.min(
+    DECIMAL_DIGITS_MAX - countDigits(value.coefficient),
+    value.exponent - EXPONENT_MIN,
+  );
   if (more <= 0) return value;
   const coefficient = value.coefficient * 10n ** BigInt(more);
   return { ...value, coefficient, exponent: value.exponent - more };
@@ -72,7 +75,7 @@ export function negateDecimal(value: Decimal): Decimal {
  * If two exponents differ by more than this, the smaller addend affects only the rounding
  * direction.
  */
-const FAR_BELOW = 80;
+const EXPONENT_GAP_MAX = 80;
 
 export function addDecimals(a: Decimal, b: Decimal): Decimal {
   if (a.kind === "nan" || b.kind === "nan") return decimalNaN;
@@ -83,9 +86,9 @@ export function addDecimals(a: Decimal, b: Decimal): Decimal {
   const [high, low] = a.exponent >= b.exponent ? [a, b] : [b, a];
   let small = signedCoefficient(low);
   let exponent = low.exponent;
-  if (high.exponent - exponent > FAR_BELOW && high.coefficient !== 0n) {
+  if (high.exponent - exponent > EXPONENT_GAP_MAX && high.coefficient !== 0n) {
     if (small !== 0n) small = small < 0n ? -1n : 1n;
-    exponent = high.exponent - FAR_BELOW;
+    exponent = high.exponent - EXPONENT_GAP_MAX;
   }
   if (high.coefficient === 0n) return sumOf(signedCoefficient(low), low.exponent, [a, b]);
   const large = signedCoefficient(high) * 10n ** BigInt(high.exponent - exponent);
@@ -131,7 +134,7 @@ export function divideDecimals(a: Decimal, b: Decimal): Decimal {
   const best = a.exponent - b.exponent;
   if (a.coefficient === 0n) return roundedDecimal({ isNegative, coefficient: 0n, exponent: best });
   const longer = countDigits(b.coefficient) - countDigits(a.coefficient);
-  const shift = Math.max(0, DIGITS_MAX + 2 + longer);
+  const shift = Math.max(0, DECIMAL_DIGITS_MAX + 2 + longer);
   const dividend = a.coefficient * 10n ** BigInt(shift);
   let coefficient = dividend / b.coefficient;
   let exponent = best - shift;
@@ -166,27 +169,28 @@ export function quantizeDecimal(value: Decimal, exponent: number, mode: Rounding
   const shift = exponent - value.exponent;
   let rounded: bigint;
   if (shift <= 0) {
-    if (coefficient !== 0n && countDigits(coefficient) - shift > DIGITS_MAX) return decimalNaN;
+    if (coefficient !== 0n && countDigits(coefficient) - shift > DECIMAL_DIGITS_MAX)
+      return decimalNaN;
     rounded = coefficient === 0n ? 0n : coefficient * 10n ** BigInt(-shift);
   } else {
     const unit = 10n ** BigInt(shift);
     const isUp = mode === (isNegative ? "floor" : "ceil") && coefficient % unit !== 0n;
-    rounded = mode === "even" ? divideToEven(coefficient, unit) : coefficient / unit;
+    rounded = mode === "even" ? divideRoundHalfEven(coefficient, unit) : coefficient / unit;
     if (isUp) rounded++;
   }
   return { kind: "finite", isNegative, coefficient: rounded, exponent };
 }
 
 /** Returns the square root, or NaN for a negative number. */
-export function rootOfDecimal(value: Decimal): Decimal {
+export function decimalSquareRoot(value: Decimal): Decimal {
   if (value.kind === "nan" || isZeroDecimal(value)) return value;
   if (value.isNegative) return decimalNaN;
   if (value.kind === "infinity") return value;
   const { coefficient, exponent } = value;
-  let shift = Math.max(0, 2 * (DIGITS_MAX + 2) - countDigits(coefficient));
+  let shift = Math.max(0, 2 * (DECIMAL_DIGITS_MAX + 2) - countDigits(coefficient));
   if ((exponent - shift) % 2 !== 0) shift++;
   const square = coefficient * 10n ** BigInt(shift);
-  let root = wholeRoot(square);
+  let root = integerSquareRoot(square);
   let power = (exponent - shift) / 2;
   if (root * root !== square) {
     return roundedDecimal({ isNegative: false, coefficient: 10n * root + 1n, exponent: power - 1 });
@@ -200,7 +204,7 @@ export function rootOfDecimal(value: Decimal): Decimal {
 }
 
 /** Returns the integer square root, rounded down, using Newton's method. */
-function wholeRoot(value: bigint): bigint {
+function integerSquareRoot(value: bigint): bigint {
   let root = 1n << BigInt(Math.ceil(value.toString(2).length / 2));
   for (;;) {
     const next = (root + value / root) >> 1n;

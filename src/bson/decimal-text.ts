@@ -4,7 +4,7 @@
  * notation, such as "1.2E+10".
  */
 import { roundedDecimal } from "./decimal-arithmetic.ts";
-import { DIGITS_MAX, readDecimal, writeDecimal } from "./decimal.ts";
+import { DECIMAL_DIGITS_MAX, readDecimal, writeDecimal } from "./decimal.ts";
 import type { Decimal128 } from "./types.ts";
 
 /** Numbers smaller than 0.000001 are printed in scientific notation. */
@@ -13,13 +13,13 @@ const PLAIN_EXPONENT_MIN = -6;
 const EXPONENT_BOUND = 1e9;
 
 /** Captures the sign, the digits before and after the point, and the exponent. */
-export const finitePattern = /^([+-]?)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
+export const finiteDecimalPattern = /^([+-]?)(\d*)(?:\.(\d*))?(?:e([+-]?\d+))?$/i;
 const infinityPattern = /^([+-]?)inf(?:inity)?$/i;
 const nanPattern = /^[+-]?nan$/i;
 
 /** Parses a decimal, rounding to 34 digits. Returns undefined if the text is not a number. */
 export function parseDecimal(text: string): Decimal128 | undefined {
-  const match = finitePattern.exec(text);
+  const match = finiteDecimalPattern.exec(text);
   if (match === null) {
     if (nanPattern.test(text)) return writeDecimal({ kind: "nan" });
     const infinity = infinityPattern.exec(text);
@@ -42,7 +42,7 @@ function shortened(
   digits: string,
   exponent: number,
 ): { readonly coefficient: bigint; readonly exponent: number } {
-  const kept = DIGITS_MAX + 2;
+  const kept = DECIMAL_DIGITS_MAX + 2;
   if (digits.length <= kept) return { coefficient: BigInt(digits), exponent };
   const rest = /[1-9]/.test(digits.slice(kept)) ? "1" : "0";
   const left = digits.length - kept - 1;

@@ -15,12 +15,12 @@ import { Decimal128 } from "./types.ts";
  */
 const DECIMAL_WORK = 100;
 
-export const DIGITS_MAX = 34;
+export const DECIMAL_DIGITS_MAX = 34;
 export const EXPONENT_MIN = -6176;
 export const EXPONENT_MAX = 6111;
 const EXPONENT_BIAS = -EXPONENT_MIN;
 const COEFFICIENT_BITS = 113n;
-const coefficientMax = 10n ** BigInt(DIGITS_MAX) - 1n;
+const coefficientMax = 10n ** BigInt(DECIMAL_DIGITS_MAX) - 1n;
 const coefficientMask = (1n << COEFFICIENT_BITS) - 1n;
 
 /** The number coefficient * 10^exponent. The coefficient is never negative. */

@@ -12,9 +12,9 @@
 import { CronosError } from "../base/errors.ts";
 import { printDecimal } from "./decimal-text.ts";
 import { JsonParser } from "./json-parser.ts";
-import { Elements, int32At, readValue } from "./read.ts";
+import { ElementCursor, int32At, readValue } from "./read.ts";
 import type { RawValue } from "./read.ts";
-import { typedValue } from "./typed-json.ts";
+import { readTypeWrapper } from "./typed-json.ts";
 import {
   Binary,
   BsonRegex,
@@ -26,7 +26,7 @@ import {
   isDocument,
   Timestamp,
 } from "./types.ts";
-import type { BsonDocument, BsonValue, Single } from "./types.ts";
+import type { BsonDocument, BsonValue, BsonSingleton } from "./types.ts";
 import { encodeDocument, encodeValue } from "./write.ts";
 
 export interface ParseOptions {
@@ -44,7 +44,7 @@ export function parseExtendedJson(
   { what = "Value", isQuery = false, line }: ParseOptions = {},
 ): BsonValue {
   const parser = new JsonParser(text, { what, line }, (object, isElement) => {
-    return typedValue(object, isQuery && !isElement);
+    return readTypeWrapper(object, isQuery && !isElement);
   });
   return parser.parse();
 }
@@ -68,14 +68,14 @@ export interface JsonStyle {
 }
 
 /** The separators and flags that are derived from a `JsonStyle`. */
-interface Marks {
+interface PrintFormat {
   readonly comma: string;
   readonly colon: string;
   readonly isCanonical: boolean;
   readonly hasBareId: boolean;
 }
 
-function marksOf(style: JsonStyle): Marks {
+function printFormatOf(style: JsonStyle): PrintFormat {
   const { isCanonical = false, isSpaced = false, hasBareId = false } = style;
   return { comma: isSpaced ? ", " : ",", colon: isSpaced ? ": " : ":", isCanonical, hasBareId };
 }
@@ -85,9 +85,9 @@ export function printExtendedJson(document: Buffer | BsonDocument, style: JsonSt
   const bytes = isDocument(document as BsonDocument)
     ? encodeDocument(document as BsonDocument)
     : (document as Buffer);
-  const marks = marksOf(style);
+  const marks = printFormatOf(style);
   if (!marks.hasBareId) return printDocument(bytes, 0, marks);
-  const elements = new Elements(bytes);
+  const elements = new ElementCursor(bytes);
   const inner = { ...marks, hasBareId: false };
   let text = "{";
   while (elements.next()) {
@@ -101,7 +101,7 @@ export function printExtendedJson(document: Buffer | BsonDocument, style: JsonSt
 
 /** Prints any BSON value as Extended JSON. */
 export function printExtendedValue(value: BsonValue, style: JsonStyle = {}): string {
-  return printValue(encodeValue(value), marksOf(style));
+  return printValue(encodeValue(value), printFormatOf(style));
 }
 
 const idName = Buffer.from("_id");
@@ -121,8 +121,8 @@ function quoted(bytes: Buffer, at: number, end: number): string {
   return `${text}"`;
 }
 
-function printDocument(bytes: Buffer, at: number, marks: Marks): string {
-  const elements = new Elements(bytes, at);
+function printDocument(bytes: Buffer, at: number, marks: PrintFormat): string {
+  const elements = new ElementCursor(bytes, at);
   let text = "{";
   while (elements.next()) {
     if (text.length > 1) text += marks.comma;
@@ -132,8 +132,8 @@ function printDocument(bytes: Buffer, at: number, marks: Marks): string {
   return `${text}}`;
 }
 
-function printArray(bytes: Buffer, at: number, marks: Marks): string {
-  const elements = new Elements(bytes, at);
+function printArray(bytes: Buffer, at: number, marks: PrintFormat): string {
+  const elements = new ElementCursor(bytes, at);
   let text = "[";
   while (elements.next()) {
     if (text.length > 1) text += marks.comma;
@@ -142,7 +142,7 @@ function printArray(bytes: Buffer, at: number, marks: Marks): string {
   return `${text}]`;
 }
 
-function printValue(raw: RawValue, marks: Marks): string {
+function printValue(raw: RawValue, marks: PrintFormat): string {
   const { bytes, type, at, end } = raw;
   const { isCanonical } = marks;
   switch (type) {
@@ -179,7 +179,7 @@ function printValue(raw: RawValue, marks: Marks): string {
   }
 }
 
-function wrapped(name: string, value: string, { colon }: Marks): string {
+function wrapped(name: string, value: string, { colon }: PrintFormat): string {
   return `{"${name}"${colon}${value}}`;
 }
 
@@ -203,14 +203,14 @@ const lastYearEnd = BigInt(Date.UTC(10_000, 0));
  * Formats a date. The specification allows ISO 8601 only in relaxed mode, for the years 1970 to
  * 9999.
  */
-function dateText(ms: bigint, marks: Marks): string {
+function dateText(ms: bigint, marks: PrintFormat): string {
   if (marks.isCanonical || ms < 0n || ms >= lastYearEnd) {
     return wrapped("$numberLong", `"${ms}"`, marks);
   }
   return `"${new Date(Number(ms)).toISOString().replace(".000Z", "Z")}"`;
 }
 
-function printRare(value: BsonValue, marks: Marks): string {
+function printRare(value: BsonValue, marks: PrintFormat): string {
   const { comma, colon } = marks;
   const text = (plain: string): string => JSON.stringify(plain);
   if (value instanceof Decimal128) {
@@ -241,6 +241,6 @@ function printRare(value: BsonValue, marks: Marks): string {
     const both = `{"$ref"${colon}${text(value.collection)}${comma}"$id"${colon}${id}}`;
     return wrapped("$dbPointer", both, marks);
   }
-  const { name } = value as Single;
+  const { name } = value as BsonSingleton;
   return wrapped(`$${name}`, name === "undefined" ? "true" : "1", marks);
 }

@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { JsonParser } from "./json-parser.ts";
-import { typedValue } from "./typed-json.ts";
+import { readTypeWrapper } from "./typed-json.ts";
 import { Double } from "./types.ts";
 import type { BsonDocument, BsonValue } from "./types.ts";
 
 function parsed(text: string): BsonValue {
-  return new JsonParser(text, { what: "Filter" }, (object) => typedValue(object, false)).parse();
+  return new JsonParser(text, { what: "Filter" }, (object) =>
+    readTypeWrapper(object, false),
+  ).parse();
 }
 
 const values: readonly (readonly [string, BsonValue])[] = [

@@ -11,19 +11,19 @@
  */
 import { isInt64 } from "../base/bigints.ts";
 import { CronosError } from "../base/errors.ts";
-import { parsePart } from "../base/plain-json.ts";
-import { placeIn } from "../base/plain-text.ts";
+import { parseJsonFragment } from "../base/plain-json.ts";
+import { formatLineAndColumn } from "../base/plain-text.ts";
 import { DEPTH_MAX } from "./read.ts";
-import { doubleOf, isInt32 } from "./types.ts";
+import { toBsonDouble, isInt32 } from "./types.ts";
 import type { BsonDocument, BsonValue } from "./types.ts";
 
 /**
  * Converts an object whose first name starts with "$". `isElement` is true for an array element.
  */
-export type ObjectReader = (object: BsonDocument, isElement: boolean) => BsonValue;
+export type TypeWrapperReader = (object: BsonDocument, isElement: boolean) => BsonValue;
 
-/** An error thrown by an `ObjectReader`. The parser adds the position to the message. */
-export class MeaningError extends Error {}
+/** An error thrown by an `TypeWrapperReader`. The parser adds the position to the message. */
+export class TypeWrapperError extends Error {}
 
 /** Integers with at most this many characters are exact as JavaScript numbers. */
 const SAFE_DIGITS = 15;
@@ -31,9 +31,9 @@ const SAFE_DIGITS = 15;
 const numberPattern = /-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?/y;
 
 /** Converts a JSON number literal to an int32, an int64 or a double. */
-export function numberIn(digits: string): BsonValue {
+export function parseJsonNumber(digits: string): BsonValue {
   const value = Number(digits);
-  if (/[.eE]/.test(digits)) return doubleOf(value);
+  if (/[.eE]/.test(digits)) return toBsonDouble(value);
   if (isInt32(value) || Object.is(value, -0)) return value;
   if (digits.length <= SAFE_DIGITS) return BigInt(value);
   // Rule out huge numbers first, because BigInt() would be slow on a million digits.
@@ -59,11 +59,14 @@ const characters = {
   closeBrace: 0x7d,
 } as const;
 
-/** Signals a syntax error inside the parser. parsePart() then finds the position and the cause. */
+/**
+ * Signals a syntax error inside the parser. parseJsonFragment() then finds the position and the
+ * cause.
+ */
 const notJson = new Error("No JSON");
 
 /** Describes the input in error messages. */
-export interface TextPlace {
+export interface JsonSourceInfo {
   /** The label of the input, such as "Filter". */
   readonly what: string;
   /** The number of the input's first line, if the input is part of a larger text. */
@@ -74,11 +77,11 @@ export class JsonParser {
   readonly #text: string;
   readonly #what: string;
   readonly #line: number | undefined;
-  readonly #readObject: ObjectReader;
+  readonly #readObject: TypeWrapperReader;
   #at = 0;
   #depth = 0;
 
-  constructor(text: string, { what, line }: TextPlace, readObject: ObjectReader) {
+  constructor(text: string, { what, line }: JsonSourceInfo, readObject: TypeWrapperReader) {
     this.#text = text;
     this.#what = what;
     this.#line = line;
@@ -91,12 +94,14 @@ export class JsonParser {
   parse(): BsonValue {
     try {
       const value = this.#value(false);
-      this.#next();
+      this.#peek();
       if (this.#at < this.#text.length) throw notJson;
       return value;
     } catch (error) {
       if (error !== notJson) throw error;
-      parsePart(this.#text, this.#what, (text, at) => placeIn(text, at, this.#line));
+      parseJsonFragment(this.#text, this.#what, (text, at) =>
+        formatLineAndColumn(text, at, this.#line),
+      );
       throw new CronosError("INTERNAL", `${this.#what} is JSON that could not be read`);
     }
   }
@@ -104,7 +109,7 @@ export class JsonParser {
   /**
    * Skips white space and returns the next character code without consuming it, or NaN at the end.
    */
-  #next(): number {
+  #peek(): number {
     const text = this.#text;
     for (;;) {
       const code = text.charCodeAt(this.#at);
@@ -118,7 +123,7 @@ export class JsonParser {
   }
 
   #value(isElement: boolean): BsonValue {
-    switch (this.#next()) {
+    switch (this.#peek()) {
       case characters.quote:
         return this.#string();
       case characters.openBrace:
@@ -148,7 +153,7 @@ export class JsonParser {
     if (match === null) throw notJson;
     const [digits] = match;
     this.#at += digits.length;
-    return numberIn(digits);
+    return parseJsonNumber(digits);
   }
 
   #string(): string {
@@ -191,10 +196,10 @@ export class JsonParser {
   #array(): BsonValue {
     this.#enter();
     const array: BsonValue[] = [];
-    if (this.#next() === characters.closeBracket) return this.#leave(array);
+    if (this.#peek() === characters.closeBracket) return this.#leave(array);
     for (;;) {
       array.push(this.#value(true));
-      const code = this.#next();
+      const code = this.#peek();
       if (code === characters.closeBracket) return this.#leave(array);
       if (code !== characters.comma) throw notJson;
       this.#at++;
@@ -206,33 +211,33 @@ export class JsonParser {
     this.#enter();
     const object = new Map<string, BsonValue>();
     let hasMeaning = false;
-    if (this.#next() === characters.closeBrace) return this.#leave(object);
+    if (this.#peek() === characters.closeBrace) return this.#leave(object);
     for (;;) {
-      const isQuoted = this.#next() === characters.quote;
+      const isQuoted = this.#peek() === characters.quote;
       const nameAt = this.#at;
       const name = isQuoted ? this.#string() : this.#plainName();
       if (name.includes("\0")) this.#fail(nameAt, "a name with a zero character");
-      if (this.#next() !== characters.colon) throw notJson;
+      if (this.#peek() !== characters.colon) throw notJson;
       this.#at++;
       if (object.size === 0) hasMeaning = name.startsWith("$");
       object.set(name, this.#value(false));
-      const code = this.#next();
+      const code = this.#peek();
       if (code === characters.closeBrace) break;
       if (code !== characters.comma) throw notJson;
       this.#at++;
     }
     this.#leave(object);
-    return hasMeaning ? this.#meaningOf(object, { start, isElement }) : object;
+    return hasMeaning ? this.#readTypeWrapper(object, { start, isElement }) : object;
   }
 
-  #meaningOf(
+  #readTypeWrapper(
     object: BsonDocument,
     { start, isElement }: { readonly start: number; readonly isElement: boolean },
   ): BsonValue {
     try {
       return this.#readObject(object, isElement);
     } catch (error) {
-      if (error instanceof MeaningError) this.#fail(start, error.message);
+      if (error instanceof TypeWrapperError) this.#fail(start, error.message);
       throw error;
     }
   }
@@ -251,7 +256,7 @@ export class JsonParser {
   }
 
   #fail(at: number, cause: string): never {
-    const place = placeIn(this.#text, at, this.#line);
+    const place = formatLineAndColumn(this.#text, at, this.#line);
     throw new CronosError(
       "INVALID_ARGUMENT",
       `${this.#what} must be extended JSON: ${place} has ${cause}`,

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { areEqual, compareValues } from "./compare.ts";
-import { invertedKey, orderedKey, orderedKeyOf } from "./ordered-key.ts";
+import { invertedKey, orderedKey, orderedKeyOfRaw } from "./ordered-key.ts";
 import { bsonValues } from "../../test/support/bson-values.ts";
 import { encodeValue } from "./write.ts";
 
@@ -26,10 +26,10 @@ test("orderedKey() has the order of compareValues()", () => {
   );
 });
 
-test("orderedKeyOf() on an encoded value equals orderedKey() on the decoded value", () => {
+test("orderedKeyOfRaw() on an encoded value equals orderedKey() on the decoded value", () => {
   fc.assert(
     fc.property(values, (value) => {
-      assert.equal(orderedKeyOf(encodeValue(value)), orderedKey(value));
+      assert.equal(orderedKeyOfRaw(encodeValue(value)), orderedKey(value));
     }),
     { numRuns: 2_000 },
   );

@@ -22,7 +22,7 @@
  */
 import type { Key } from "../base/key.ts";
 import { keyBytes, keyFromBytes, keyText, keyU32, keyU8 } from "../base/key.ts";
-import { countBytes, countWork } from "../base/work-meter.ts";
+import { countWorkForBytes, countWork } from "../base/work-meter.ts";
 import { readDecimal } from "./decimal.ts";
 import type { FiniteDecimal } from "./decimal.ts";
 import { readValue } from "./read.ts";
@@ -39,7 +39,7 @@ import {
   isArray,
   isDocument,
   ObjectId,
-  Single,
+  BsonSingleton,
   Timestamp,
 } from "./types.ts";
 import type { BsonArray, BsonDocument, BsonValue, DbPointer } from "./types.ts";
@@ -108,10 +108,10 @@ const above = keyU8(1);
 const end = keyU8(0);
 
 /** The key of a missing value, which sorts like null. */
-export const missingKey: Key = keyU8(typeClasses.null);
+export const missingValueKey: Key = keyU8(typeClasses.null);
 
 /** Returns the sort key of a BSON-encoded value, without decoding the common types. */
-export function orderedKeyOf(raw: RawValue): Key {
+export function orderedKeyOfRaw(raw: RawValue): Key {
   const { bytes, type, at } = raw;
   switch (type) {
     case bsonTypes.string:
@@ -133,14 +133,14 @@ export function orderedKey(value: BsonValue): Key {
     case "number":
       return numberStart + doubleKey(value) + exact;
     case "string":
-      countBytes(value.length);
+      countWorkForBytes(value.length);
       return stringStart + keyText(value);
     case "boolean":
       return keyU8(typeClasses.boolean) + keyU8(value ? 1 : 0);
     case "bigint":
       return numberStart + int64Key(value);
     default:
-      return value === null ? missingKey : objectKey(value);
+      return value === null ? missingValueKey : objectKey(value);
   }
 }
 
@@ -155,7 +155,7 @@ function objectKey(value: Exclude<BsonValue, null | number | string | boolean | 
   if (value instanceof Double) return numberStart + doubleKey(value.value) + exact;
   if (value instanceof Decimal128) return numberStart + decimalKey(value);
   if (value instanceof BsonSymbol) return stringStart + keyText(value.text);
-  if (value instanceof Single) return keyU8(typeClasses[value.name]);
+  if (value instanceof BsonSingleton) return keyU8(typeClasses[value.name]);
   return rareKey(value);
 }
 

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { bsonDocuments } from "../../test/support/bson-values.ts";
 import { parseExtendedJson, printExtendedJson } from "./extended-json.ts";
-import { plainJsonDocument } from "./plain-json.ts";
+import { simpleJsonToBson } from "./plain-json.ts";
 import { isDocument } from "./types.ts";
 import { encodeDocument } from "./write.ts";
 
@@ -18,12 +18,12 @@ function slowly(text: string): Buffer | undefined {
 }
 
 function check(text: string): boolean {
-  const found = plainJsonDocument(Buffer.from(text));
+  const found = simpleJsonToBson(Buffer.from(text));
   if (found !== undefined) assert.deepEqual(found, slowly(text), text);
   return found !== undefined;
 }
 
-test("plainJsonDocument() agrees with parseExtendedJson() or returns undefined", () => {
+test("simpleJsonToBson() agrees with parseExtendedJson() or returns undefined", () => {
   const numbers = fc.constantFrom(..."0 -0 01 12345678901 -9007199254740993 1.0 1e3".split(" "));
   const odd = fc.constantFrom("-", ".", "}", "]", ",", '"', "\\n", '{"$oid":1}', "nul", "é", "\0");
   const texts = fc.tuple(fc.json(), fc.nat(), fc.oneof(numbers, odd)).map(([json, at, piece]) => {

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "./extended-json.ts";
-import { plainJsonDocument } from "./plain-json.ts";
+import { simpleJsonToBson } from "./plain-json.ts";
 import { encodeDocument } from "./write.ts";
 
-const bytesOf = (text: string): Buffer | undefined => plainJsonDocument(Buffer.from(text));
+const bytesOf = (text: string): Buffer | undefined => simpleJsonToBson(Buffer.from(text));
 
-test("plainJsonDocument() converts typical documents", () => {
+test("simpleJsonToBson() converts typical documents", () => {
   const texts = [
     "{}",
     ' { "a" : "é", "b": [ ], "c": {"a": [1, -2, 3.5, 1e3, true, false, null]} } ',
@@ -19,7 +19,7 @@ test("plainJsonDocument() converts typical documents", () => {
   }
 });
 
-test("plainJsonDocument() leaves everything else to extended-json.ts", () => {
+test("simpleJsonToBson() leaves everything else to extended-json.ts", () => {
   const texts = [
     "",
     "[]",

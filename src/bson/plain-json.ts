@@ -4,7 +4,7 @@
  * syntax errors it returns undefined, and the caller falls back to extended-json.ts. Both produce
  * the same result for input that both accept.
  */
-import { numberIn } from "./json-parser.ts";
+import { parseJsonNumber } from "./json-parser.ts";
 import { bsonTypes, Double, isInt32 } from "./types.ts";
 import type { BsonValue } from "./types.ts";
 
@@ -33,7 +33,7 @@ const nine = 0x39;
 const plainNumber = /^-?(?:0|[1-9]\d*)(?:\.\d+)?(?:[eE][+-]?\d+)?$/;
 
 /** Converts valid UTF-8 JSON to a BSON document. Returns undefined if the full parser is needed. */
-export function plainJsonDocument(text: Buffer): Buffer | undefined {
+export function simpleJsonToBson(text: Buffer): Buffer | undefined {
   return text.length > TEXT_BYTES_MAX ? undefined : converter.document(text);
 }
 
@@ -57,13 +57,13 @@ class Converter {
     this.#to = 0;
     this.#depth = 0;
     this.#names.length = 0;
-    if (this.#next() !== openBrace || !this.#object()) return undefined;
-    this.#next();
+    if (this.#peek() !== openBrace || !this.#object()) return undefined;
+    this.#peek();
     return this.#at < text.length ? undefined : Buffer.from(this.#bytes.subarray(0, this.#to));
   }
 
   /** Skips white space and returns the next byte without consuming it. */
-  #next(): number | undefined {
+  #peek(): number | undefined {
     const text = this.#text;
     for (;;) {
       const byte = text[this.#at];
@@ -84,22 +84,22 @@ class Converter {
     const first = names.length;
     this.#to += 4;
     this.#at++;
-    let next = this.#next();
+    let next = this.#peek();
     while (next !== closeBrace) {
       if (next !== quote || this.#text[this.#at + 1] === dollar) return false;
       const typeAt = this.#to++;
       const nameAt = this.#to;
       if (!this.#characters()) return false;
       this.#bytes[this.#to++] = 0;
-      if (names.length - first >= NAMES_MAX || this.#isKnown(first, nameAt)) return false;
+      if (names.length - first >= NAMES_MAX || this.#isDuplicateName(first, nameAt)) return false;
       names.push(nameAt);
-      if (this.#next() !== colon) return false;
+      if (this.#peek() !== colon) return false;
       this.#at++;
       if (!this.#value(typeAt)) return false;
-      next = this.#next();
+      next = this.#peek();
       if (next === comma) {
         this.#at++;
-        next = this.#next();
+        next = this.#peek();
         if (next === closeBrace) return false;
       } else if (next !== closeBrace) return false;
     }
@@ -112,15 +112,15 @@ class Converter {
     const start = this.#to;
     this.#to += 4;
     this.#at++;
-    let next = this.#next();
+    let next = this.#peek();
     for (let index = 0; next !== closeBracket; index++) {
       const typeAt = this.#to++;
       this.#digits(index);
       if (!this.#value(typeAt)) return false;
-      next = this.#next();
+      next = this.#peek();
       if (next === comma) {
         this.#at++;
-        if (this.#next() === closeBracket) return false;
+        if (this.#peek() === closeBracket) return false;
       } else if (next !== closeBracket) return false;
     }
     return this.#end(start);
@@ -135,7 +135,7 @@ class Converter {
   }
 
   /** Returns whether the name at `nameAt` duplicates an earlier name in the current object. */
-  #isKnown(first: number, nameAt: number): boolean {
+  #isDuplicateName(first: number, nameAt: number): boolean {
     const bytes = this.#bytes;
     const names = this.#names;
     for (let each = first; each < names.length; each++) {
@@ -170,7 +170,7 @@ class Converter {
 
   #value(typeAt: number): boolean {
     const bytes = this.#bytes;
-    switch (this.#next()) {
+    switch (this.#peek()) {
       case quote: {
         const start = this.#to;
         this.#to += 4;
@@ -237,7 +237,7 @@ class Converter {
     const digits = text.toString("latin1", this.#at, end);
     if (!plainNumber.test(digits)) return false;
     this.#at = end;
-    this.#writeNumber(typeAt, numberIn(digits));
+    this.#writeNumber(typeAt, parseJsonNumber(digits));
     return true;
   }
 

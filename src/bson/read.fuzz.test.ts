@@ -3,8 +3,8 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { isCronosError } from "../base/errors.ts";
 import { bsonDocuments } from "../../test/support/bson-values.ts";
-import { checkDocument, Elements, readDocument } from "./read.ts";
-import { encodeDocument, written } from "./write.ts";
+import { checkDocument, ElementCursor, readDocument } from "./read.ts";
+import { encodeDocument, buildBsonDocument } from "./write.ts";
 
 test("documents are the same after they were written and read", () => {
   fc.assert(
@@ -13,8 +13,8 @@ test("documents are the same after they were written and read", () => {
       assert.equal(checkDocument(bytes), bytes.length);
       assert.deepEqual(readDocument(bytes), document);
       assert.deepEqual(encodeDocument(readDocument(bytes)), bytes);
-      const elements = new Elements(bytes);
-      const copy = written((writer) => {
+      const elements = new ElementCursor(bytes);
+      const copy = buildBsonDocument((writer) => {
         while (elements.next()) writer.element(elements);
       });
       assert.deepEqual(copy, bytes);

@@ -7,7 +7,7 @@
  * Integers are little-endian. Every function except checkDocument() assumes a valid document.
  */
 import { CronosError } from "../base/errors.ts";
-import { countBytes, countWork } from "../base/work-meter.ts";
+import { countWorkForBytes, countWork } from "../base/work-meter.ts";
 import {
   Binary,
   BsonDate,
@@ -17,7 +17,7 @@ import {
   Code,
   DbPointer,
   Decimal128,
-  doubleOf,
+  toBsonDouble,
   maxKey,
   minKey,
   ObjectId,
@@ -44,7 +44,7 @@ export interface RawValue {
  * A cursor over the elements of a document or array. Its fields describe the current element and
  * are overwritten by next().
  */
-export class Elements implements RawValue {
+export class ElementCursor implements RawValue {
   readonly bytes: Buffer;
   type = 0;
   /** The offset of the element's name. `nameEnd` is the offset of the terminating zero byte. */
@@ -116,8 +116,12 @@ function nameAt(bytes: Buffer, at: number, end: number): string {
 }
 
 /** Finds the element with the UTF-8 `name` in the document that starts at `at`. */
-export function findElement(bytes: Buffer, at: number, name: Uint8Array): Elements | undefined {
-  const elements = new Elements(bytes, at);
+export function findElement(
+  bytes: Buffer,
+  at: number,
+  name: Uint8Array,
+): ElementCursor | undefined {
+  const elements = new ElementCursor(bytes, at);
   while (elements.next()) if (elements.isNamed(name)) return elements;
   return undefined;
 }
@@ -131,7 +135,7 @@ export function readField(bytes: Buffer, name: string): BsonValue | undefined {
 /** Decodes the document at `at`. If a field name is repeated, the last value wins. */
 export function readDocument(bytes: Buffer, at = 0): BsonDocument {
   const document = new Map<string, BsonValue>();
-  const elements = new Elements(bytes, at);
+  const elements = new ElementCursor(bytes, at);
   while (elements.next()) document.set(elements.name, readValue(elements));
   countWork(4 + 4 * document.size);
   return document;
@@ -140,7 +144,7 @@ export function readDocument(bytes: Buffer, at = 0): BsonDocument {
 /** Decodes the array at `at` in stored order, ignoring the element names. */
 export function readArray(bytes: Buffer, at: number): BsonValue[] {
   const array: BsonValue[] = [];
-  const elements = new Elements(bytes, at);
+  const elements = new ElementCursor(bytes, at);
   while (elements.next()) array.push(readValue(elements));
   countWork(1 + array.length);
   return array;
@@ -150,9 +154,9 @@ export function readArray(bytes: Buffer, at: number): BsonValue[] {
 export function readValue({ bytes, type, at, end }: RawValue): BsonValue {
   switch (type) {
     case bsonTypes.double:
-      return doubleOf(bytes.readDoubleLE(at));
+      return toBsonDouble(bytes.readDoubleLE(at));
     case bsonTypes.string:
-      countBytes(end - at);
+      countWorkForBytes(end - at);
       return bytes.toString("utf8", at + 4, end - 1);
     case bsonTypes.document:
       return readDocument(bytes, at);

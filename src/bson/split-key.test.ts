@@ -3,29 +3,29 @@ import { test } from "node:test";
 import * as fc from "fast-check";
 import { bsonValues } from "../../test/support/bson-values.ts";
 import { invertedKey, orderedKey } from "./ordered-key.ts";
-import { endOfKey, valueOfKey } from "./split-key.ts";
+import { endOfOrderedKey, decodeOrderedKey } from "./split-key.ts";
 
 const values = bsonValues();
 
-test("endOfKey() finds the end of any key between two others, in both directions", () => {
+test("endOfOrderedKey() finds the end of any key between two others, in both directions", () => {
   fc.assert(
     fc.property(values, values, fc.boolean(), (value, other, isInverted) => {
       const own = isInverted ? invertedKey(orderedKey(value)) : orderedKey(value);
       const around = orderedKey(other);
-      const end = endOfKey(around + own + around, around.length, isInverted);
+      const end = endOfOrderedKey(around + own + around, around.length, isInverted);
       assert.equal(end, around.length + own.length);
     }),
     { numRuns: 2_000 },
   );
 });
 
-test("valueOfKey() returns a value with that key, or nothing", () => {
+test("decodeOrderedKey() returns a value with that key, or nothing", () => {
   for (const value of [null, true, false, "", "a\0é", 0, -2.5, 7, Number.NaN]) {
-    assert.deepEqual(valueOfKey(orderedKey(value)), value);
+    assert.deepEqual(decodeOrderedKey(orderedKey(value)), value);
   }
   fc.assert(
     fc.property(values, (value) => {
-      const found = valueOfKey(orderedKey(value));
+      const found = decodeOrderedKey(orderedKey(value));
       if (found !== undefined) assert.equal(orderedKey(found), orderedKey(value));
     }),
   );

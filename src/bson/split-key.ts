@@ -11,7 +11,7 @@ const NUMBER_BYTES = 8;
  * Returns the end of the sort key that starts at `at`. Set `isInverted` for a key from
  * invertedKey().
  */
-export function endOfKey(key: Key, at: number, isInverted: boolean): number {
+export function endOfOrderedKey(key: Key, at: number, isInverted: boolean): number {
   const reader = new KeyReader(key, isInverted);
   return reader.afterValue(reader.byteAt(at), at + 1);
 }
@@ -91,7 +91,7 @@ const scratch = new DataView(new ArrayBuffer(NUMBER_BYTES));
  * Decodes the key of null, a string, a boolean or a number that is exact as a double. Returns
  * undefined for other keys. The number type is lost, because 5 and 5.0 have the same key.
  */
-export function valueOfKey(key: Key): BsonValue | undefined {
+export function decodeOrderedKey(key: Key): BsonValue | undefined {
   switch (key.charCodeAt(0)) {
     case typeClasses.null:
       return null;

@@ -5,7 +5,7 @@
  *   {"$date": 5}   {"$binary": "AA==", "$type": "00"}   {"$regex": "^a", "$options": "i"}
  */
 import { parseDecimal } from "./decimal-text.ts";
-import { MeaningError } from "./json-parser.ts";
+import { TypeWrapperError } from "./json-parser.ts";
 import {
   Binary,
   BsonDate,
@@ -13,7 +13,7 @@ import {
   BsonSymbol,
   Code,
   DbPointer,
-  doubleOf,
+  toBsonDouble,
   isDocument,
   isInt32,
   maxKey,
@@ -22,7 +22,7 @@ import {
   Timestamp,
   undefinedValue,
 } from "./types.ts";
-import type { BsonDocument, BsonValue, Single } from "./types.ts";
+import type { BsonDocument, BsonValue, BsonSingleton } from "./types.ts";
 
 interface TypeForm {
   readonly expected: string;
@@ -73,9 +73,10 @@ const companions: ReadonlySet<string> = new Set(["$type", "$scope", "$options"])
 
 /**
  * Converts a type wrapper to its BSON value, and returns other objects unchanged. If `isOperator`
- * is set, {"$regex": …} is kept as a query operator. Throws a MeaningError for a malformed wrapper.
+ * is set, {"$regex": …} is kept as a query operator. Throws a TypeWrapperError for a malformed
+ * wrapper.
  */
-export function typedValue(object: BsonDocument, isOperator: boolean): BsonValue {
+export function readTypeWrapper(object: BsonDocument, isOperator: boolean): BsonValue {
   for (const [name, value] of object) {
     const form = forms.get(name);
     if (form !== undefined) return valueOf(object, name, form);
@@ -88,12 +89,12 @@ export function typedValue(object: BsonDocument, isOperator: boolean): BsonValue
 function valueOf(object: BsonDocument, name: string, form: TypeForm): BsonValue {
   for (const other of object.keys()) {
     if (other !== name && other !== form.companion) {
-      throw new MeaningError(`${JSON.stringify(other)} beside ${name}, which must be alone`);
+      throw new TypeWrapperError(`${JSON.stringify(other)} beside ${name}, which must be alone`);
     }
   }
   const value = form.read(object.get(name) as BsonValue, object);
   if (value !== undefined) return value;
-  throw new MeaningError(`a wrong ${name}: expected ${form.expected}`);
+  throw new TypeWrapperError(`a wrong ${name}: expected ${form.expected}`);
 }
 
 /**
@@ -110,7 +111,7 @@ function isText(value: BsonValue | undefined): value is string {
   return typeof value === "string";
 }
 
-function singleFor(isValid: boolean, value: Single): Single | undefined {
+function singleFor(isValid: boolean, value: BsonSingleton): BsonSingleton | undefined {
   return isValid ? value : undefined;
 }
 
@@ -143,7 +144,7 @@ function readDouble(value: BsonValue): BsonValue | undefined {
   if (/^nan$/i.test(value)) return Number.NaN;
   const infinity = Number.POSITIVE_INFINITY;
   if (/infinity$/i.test(value)) return value.startsWith("-") ? -infinity : infinity;
-  return doubleOf(Number(value));
+  return toBsonDouble(Number(value));
 }
 
 function readDecimalText(value: BsonValue): BsonValue | undefined {

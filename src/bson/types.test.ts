@@ -4,20 +4,20 @@ import {
   bsonTypes,
   Code,
   Double,
-  doubleOf,
+  toBsonDouble,
   isInt32,
   isNumeric,
   maxKey,
   minKey,
   nameOfType,
   typeName,
-  typeNamed,
-  typeOf,
+  bsonTypeByName,
+  bsonTypeOf,
   undefinedValue,
 } from "./types.ts";
 import type { BsonValue } from "./types.ts";
 
-test("typeOf() returns a value's BSON type", () => {
+test("bsonTypeOf() returns a value's BSON type", () => {
   const cases: readonly (readonly [BsonValue, string])[] = [
     [5, "int"],
     [-0, "double"],
@@ -38,19 +38,19 @@ test("typeOf() returns a value's BSON type", () => {
   ];
   for (const [value, name] of cases) assert.equal(typeName(value), name);
   assert.equal(typeName(undefined), "missing");
-  assert.equal(typeOf(5), bsonTypes.int32);
+  assert.equal(bsonTypeOf(5), bsonTypes.int32);
 });
 
 test("type names and type codes convert in both directions", () => {
-  for (const type of Object.values(bsonTypes)) assert.equal(typeNamed(nameOfType(type)), type);
-  assert.equal(typeNamed("int64"), undefined);
+  for (const type of Object.values(bsonTypes)) assert.equal(bsonTypeByName(nameOfType(type)), type);
+  assert.equal(bsonTypeByName("int64"), undefined);
   assert.equal(nameOfType(99), "unknown");
 });
 
-test("doubleOf() keeps whole numbers doubles", () => {
+test("toBsonDouble() keeps whole numbers doubles", () => {
   for (const value of [0, -0, 5, 1.5, 2 ** 40, Number.NaN]) {
-    assert.equal(typeOf(doubleOf(value)), bsonTypes.double);
-    assert.ok(isNumeric(doubleOf(value)));
+    assert.equal(bsonTypeOf(toBsonDouble(value)), bsonTypes.double);
+    assert.ok(isNumeric(toBsonDouble(value)));
   }
   assert.deepEqual([isInt32(2 ** 31 - 1), isInt32(2 ** 31), isInt32(0.5)], [true, false, false]);
 });

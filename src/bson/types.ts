@@ -144,7 +144,7 @@ export class DbPointer {
 }
 
 /** Represents the BSON types that have only one value: MinKey, MaxKey and undefined. */
-export class Single {
+export class BsonSingleton {
   readonly name: "minKey" | "maxKey" | "undefined";
 
   constructor(name: "minKey" | "maxKey" | "undefined") {
@@ -152,9 +152,9 @@ export class Single {
   }
 }
 
-export const minKey = new Single("minKey");
-export const maxKey = new Single("maxKey");
-export const undefinedValue = new Single("undefined");
+export const minKey = new BsonSingleton("minKey");
+export const maxKey = new BsonSingleton("maxKey");
+export const undefinedValue = new BsonSingleton("undefined");
 
 export type BsonDocument = ReadonlyMap<string, BsonValue>;
 export type BsonArray = readonly BsonValue[];
@@ -175,7 +175,7 @@ export type BsonValue =
   | Code
   | BsonSymbol
   | DbPointer
-  | Single
+  | BsonSingleton
   | BsonDocument
   | BsonArray;
 
@@ -185,7 +185,7 @@ export function isInt32(value: number): boolean {
 }
 
 /** Returns the number as a BSON double, wrapping it if it would otherwise be an int32. */
-export function doubleOf(value: number): number | Double {
+export function toBsonDouble(value: number): number | Double {
   return isInt32(value) ? new Double(value) : value;
 }
 
@@ -206,7 +206,7 @@ export function isNumeric(
 }
 
 /** Returns the BSON type code of a value. */
-export function typeOf(value: BsonValue): number {
+export function bsonTypeOf(value: BsonValue): number {
   switch (typeof value) {
     case "number":
       return isInt32(value) ? bsonTypes.int32 : bsonTypes.double;
@@ -237,7 +237,7 @@ function typeOfObject(value: Exclude<BsonValue, number | string | boolean | bigi
   }
   if (value instanceof BsonSymbol) return bsonTypes.symbol;
   if (value instanceof DbPointer) return bsonTypes.dbPointer;
-  return bsonTypes[(value as Single).name];
+  return bsonTypes[(value as BsonSingleton).name];
 }
 
 /** The type names that $type and error messages use. */
@@ -267,7 +267,7 @@ const typeNames: ReadonlyMap<number, string> = new Map([
 
 /** Returns MongoDB's name for the value's type, or "missing" for undefined. */
 export function typeName(value: BsonValue | undefined): string {
-  return value === undefined ? "missing" : nameOfType(typeOf(value));
+  return value === undefined ? "missing" : nameOfType(bsonTypeOf(value));
 }
 
 /** Returns MongoDB's name for a type code. */
@@ -276,7 +276,7 @@ export function nameOfType(type: number): string {
 }
 
 /** Returns the type code for a MongoDB type name, or undefined if the name is unknown. */
-export function typeNamed(name: string): number | undefined {
+export function bsonTypeByName(name: string): number | undefined {
   for (const [type, known] of typeNames) if (known === name) return type;
   return undefined;
 }

@@ -14,7 +14,7 @@ import {
 import type { BsonValue } from "./types.ts";
 
 /** The maximum size of an intermediate value, which may exceed the 16 MB limit of a document. */
-export const BYTES_MAX = 64 * 1024 * 1024;
+export const INTERMEDIATE_VALUE_BYTES_MAX = 64 * 1024 * 1024;
 
 const DOCUMENT_BYTES = 5;
 /** The overhead of an element: the type byte and the name's terminator. */
@@ -25,10 +25,11 @@ const DEPTH_MAX = 200;
 
 /**
  * Returns the approximate BSON size, counting one byte per character. Counting stops soon after
- * BYTES_MAX, which bounds the time spent on values that reference the same parts many times.
+ * INTERMEDIATE_VALUE_BYTES_MAX, which bounds the time spent on values that reference the same parts
+ * many times.
  */
-export function sizeOf(value: BsonValue): number {
-  return sizeWithin(value, BYTES_MAX, 0);
+export function estimateBsonSize(value: BsonValue): number {
+  return sizeWithin(value, INTERMEDIATE_VALUE_BYTES_MAX, 0);
 }
 
 function sizeWithin(value: BsonValue, room: number, depth: number): number {
@@ -65,7 +66,7 @@ interface Measured {
 }
 
 /** Measures values with a cache, so that shared arrays and documents are measured only once. */
-export class ValueMeter {
+export class BsonSizeCache {
   readonly #known = new WeakMap<object, Measured>();
 
   /** Returns the approximate BSON size, or Infinity if the value is nested too deeply. */

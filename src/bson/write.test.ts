@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { bson, documentOf } from "../../test/support/documents-fixture.ts";
-import { Elements, findElement, readDocument, readValue } from "./read.ts";
+import { ElementCursor, findElement, readDocument, readValue } from "./read.ts";
 import { BsonRegex } from "./types.ts";
-import { BsonWriter, encodeDocument, encodeValue, written } from "./write.ts";
+import { BsonWriter, encodeDocument, encodeValue, buildBsonDocument } from "./write.ts";
 
 test("BsonWriter builds documents from values and from parts of other documents", () => {
   const source = encodeDocument(documentOf({ a: 1, b: { c: "x" }, d: 3 }));
   const writer = new BsonWriter();
   writer.field("first", "é\u{1f600}");
   writer.rawField("second", findElement(source, 0, Buffer.from("b")) ?? assert.fail());
-  const elements = new Elements(source, 0);
+  const elements = new ElementCursor(source, 0);
   elements.next();
   writer.element(elements);
   writer.beginArray("list");
@@ -29,9 +29,9 @@ test("finished documents are not overwritten when the writer is reused", () => {
   for (const [at, each] of bytes.entries()) assert.deepEqual(readDocument(each), documents[at]);
 });
 
-test("written() resets the writer after an error", () => {
+test("buildBsonDocument() resets the writer after an error", () => {
   const fail = (): void => {
-    written((writer) => {
+    buildBsonDocument((writer) => {
       writer.beginDocument("a");
       throw new Error("no");
     });
@@ -56,9 +56,9 @@ test("names with a zero byte are refused", () => {
 
 test("item() writes the same bytes as field() with the index as the name", () => {
   for (const place of [0, 9, 10, 99, 100, 1_234_567]) {
-    const expected = written((writer) => writer.field(String(place), "x"));
+    const expected = buildBsonDocument((writer) => writer.field(String(place), "x"));
     assert.deepEqual(
-      written((writer) => writer.item(place, "x")),
+      buildBsonDocument((writer) => writer.item(place, "x")),
       expected,
     );
   }

@@ -1,8 +1,8 @@
 /** Writes BSON element by element, from decoded values or from the bytes of other documents. */
 import { CronosError } from "../base/errors.ts";
-import { countBytes, countWork } from "../base/work-meter.ts";
+import { countWorkForBytes, countWork } from "../base/work-meter.ts";
 import { int32At } from "./read.ts";
-import type { Elements, RawValue } from "./read.ts";
+import type { ElementCursor, RawValue } from "./read.ts";
 import {
   Binary,
   BsonDate,
@@ -18,7 +18,7 @@ import {
   isInt32,
   ObjectId,
   Timestamp,
-  typeOf,
+  bsonTypeOf,
 } from "./types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "./types.ts";
 
@@ -44,7 +44,7 @@ export class BsonWriter {
 
   /** Writes a field with its value. */
   field(name: string, value: BsonValue): void {
-    this.#header(typeOf(value), name);
+    this.#header(bsonTypeOf(value), name);
     this.#value(value);
   }
 
@@ -57,7 +57,7 @@ export class BsonWriter {
     for (let next = 10; next <= place; next *= 10) digits++;
     this.#reserve(digits + 2);
     const bytes = this.#bytes;
-    bytes[this.#at] = typeOf(value);
+    bytes[this.#at] = bsonTypeOf(value);
     for (let at = digits, left = place; at > 0; at--, left = Math.floor(left / 10)) {
       bytes[this.#at + at] = DIGIT_ZERO + (left % 10);
     }
@@ -73,7 +73,7 @@ export class BsonWriter {
   }
 
   /** Copies an element of another document with its name. */
-  element({ bytes, nameAt, end }: Elements): void {
+  element({ bytes, nameAt, end }: ElementCursor): void {
     this.#copy(bytes, nameAt - 1, end);
   }
 
@@ -105,7 +105,7 @@ export class BsonWriter {
   /** Ends the whole document and returns it; the writer can begin another one. */
   finish(): Buffer {
     this.end();
-    countBytes(this.#at);
+    countWorkForBytes(this.#at);
     const document = this.#bytes.subarray(0, this.#at);
     // Copy a small document, which would waste most of the buffer. A large document takes the
     // buffer over.
@@ -306,7 +306,7 @@ const shared = new BsonWriter();
 
 /** Encodes a document as BSON. */
 export function encodeDocument(document: BsonDocument): Buffer {
-  return written((writer) => {
+  return buildBsonDocument((writer) => {
     for (const [name, value] of document) writer.field(name, value);
   });
 }
@@ -315,7 +315,7 @@ export function encodeDocument(document: BsonDocument): Buffer {
  * Returns the document that `write` builds. The writer is shared, so `write` must not call this
  * function, encodeDocument() or encodeValue().
  */
-export function written(write: (writer: BsonWriter) => void): Buffer {
+export function buildBsonDocument(write: (writer: BsonWriter) => void): Buffer {
   try {
     write(shared);
     return shared.finish();
@@ -327,6 +327,6 @@ export function written(write: (writer: BsonWriter) => void): Buffer {
 
 /** Encodes a single value, for functions that expect a `RawValue`. */
 export function encodeValue(value: BsonValue): RawValue {
-  const bytes = written((writer) => writer.field("", value));
+  const bytes = buildBsonDocument((writer) => writer.field("", value));
   return { bytes, type: bytes[4] as number, at: 6, end: int32At(bytes, 0) - 1 };
 }

@@ -31,7 +31,7 @@ import { tmpdir } from "node:os";
 import { dirname, isAbsolute, join } from "node:path";
 import { Script } from "node:vm";
 import { crc32 } from "node:zlib";
-import { orUndefined } from "../base/or-undefined.ts";
+import { tryOrUndefined } from "../base/or-undefined.ts";
 
 const CHECKSUM_BYTES = 4;
 /**
@@ -63,7 +63,7 @@ export function cacheDirectory(environment: NodeJS.ProcessEnv): string | undefin
   // ~/.cache is never created: a service's home is often its data directory, which a restore needs
   // to be empty.
   const usual = join(HOME, ".cache");
-  const isUsable = isAbsolute(usual) && orUndefined(() => isPrivate(statSync(usual)));
+  const isUsable = isAbsolute(usual) && tryOrUndefined(() => isPrivate(statSync(usual)));
   if (isUsable) return join(usual, "cronosdb");
   return join(tmpdir(), `cronosdb-cache-${process.geteuid?.() ?? "user"}`);
 }
@@ -76,7 +76,7 @@ export function loadScript(path: string, { directory, variant }: CacheOptions): 
     return { exports: require(path), isFromCache: false, saveCache: () => {} };
   }
   const file = new CacheFile(directory, path, variant);
-  const cachedData = orUndefined(() => file.read());
+  const cachedData = tryOrUndefined(() => file.read());
   const source = `(function (module, exports, require) {${readFileSync(path, "latin1")}\n})`;
   const script = new Script(source, { filename: path, ...(cachedData && { cachedData }) });
   const module = { exports: {} };
@@ -86,13 +86,13 @@ export function loadScript(path: string, { directory, variant }: CacheOptions): 
   const save = (): void => {
     // Keep a cache that was written in the meantime. A server's shard processes are ready before
     // their supervisor, and have compiled more of the code.
-    if (cachedData === undefined && orUndefined(() => file.read()) !== undefined) return;
+    if (cachedData === undefined && tryOrUndefined(() => file.read()) !== undefined) return;
     file.write(() => script.createCachedData());
   };
   return {
     exports: module.exports,
     isFromCache,
-    saveCache: () => (isFromCache ? undefined : orUndefined(save)),
+    saveCache: () => (isFromCache ? undefined : tryOrUndefined(save)),
   };
 }
 

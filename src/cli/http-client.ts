@@ -5,7 +5,7 @@
  */
 import { once } from "node:events";
 import * as http from "node:http";
-import { systemCode } from "../base/any-realm.ts";
+import { systemErrorCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import { HttpAnswer } from "./http-answer.ts";
 import { shownTarget, targetUrl } from "./http-target.ts";
@@ -108,7 +108,7 @@ export class HttpClient {
       return ((await once(sent, "response")) as [http.IncomingMessage])[0];
     } catch (error) {
       signal?.throwIfAborted();
-      if (method === "GET" && sent.reusedSocket && systemCode(error) === "ECONNRESET") {
+      if (method === "GET" && sent.reusedSocket && systemErrorCode(error) === "ECONNRESET") {
         return await this.#exchange(asked);
       }
       const doubt = isConnected && method !== "GET" ? "; the command may have been run" : "";

@@ -1,5 +1,5 @@
 /** Defines the timeouts and connection errors shared by the HTTP and RESP clients. */
-import { isError, systemCode } from "../base/any-realm.ts";
+import { isError, systemErrorCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 
 export const CONNECT_MS_MAX = 10_000;
@@ -16,7 +16,7 @@ export class NoConnection extends CronosError {
 
 /** Describes a connection error in plain words. */
 export function reasonOf(error: unknown): string {
-  const code = systemCode(error);
+  const code = systemErrorCode(error);
   if (code === "ECONNREFUSED") return "nothing listens there";
   if (code === "ECONNRESET") return "the connection was closed";
   if (code === "ENOTFOUND") return "there is no such host";

@@ -4,7 +4,7 @@
 import { keySlot } from "../base/crc16.ts";
 import { fieldOf } from "../engine/operations/operation.ts";
 import { operations } from "../engine/operations/table.ts";
-import { orUndefined } from "../base/or-undefined.ts";
+import { tryOrUndefined } from "../base/or-undefined.ts";
 import { findElement, readDocument, readField } from "../bson/read.ts";
 import { bsonTypes } from "../bson/types.ts";
 import type { LocateTarget } from "../engine/parts/shard-locations.ts";
@@ -47,7 +47,7 @@ export function targetOfCall(request: DataRequest): CallTarget | undefined {
  */
 export function shardOfCall(layout: Layout, args: Buffer): number | undefined {
   // Invalid arguments are ignored here, because the server reports them.
-  const slot = orUndefined(() => slotOfCall(shardKeyOf(layout), args));
+  const slot = tryOrUndefined(() => slotOfCall(shardKeyOf(layout), args));
   return slot === undefined ? undefined : shardOfSlot(layout, slot);
 }
 

@@ -26,7 +26,7 @@ import { seriesApi } from "../engine/series/statements/series-api.ts";
 import { withJobs } from "../jobs/with-jobs.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import type { Clock } from "../ports/clock.ts";
-import { within } from "../ports/sleep.ts";
+import { awaitWithTimeout } from "../ports/sleep.ts";
 import { AckStreams } from "./remote-acks.ts";
 import { ConnectionWarnings } from "./connection-warnings.ts";
 import type { Credentials } from "./credentials.ts";
@@ -163,7 +163,7 @@ class Consumers {
   /** Closes all workers and subscriptions. Returns false if the server did not respond in time. */
   async close(timeoutMs: number): Promise<boolean> {
     const closed = this.#closeAll(timeoutMs).then(() => true);
-    return (await within(this.#clock, timeoutMs + CLOSE_GRACE_MS, closed)) ?? false;
+    return (await awaitWithTimeout(this.#clock, timeoutMs + CLOSE_GRACE_MS, closed)) ?? false;
   }
 
   async #closeAll(timeoutMs: number): Promise<void> {

@@ -4,7 +4,7 @@
  */
 import { Metadata, status } from "@grpc/grpc-js";
 import type { experimental, StatusObject } from "@grpc/grpc-js";
-import { afterPromises, nextTurn } from "../ports/machine-time.ts";
+import { afterPromises, onNextTick } from "../ports/machine-time.ts";
 import { CallFlowControl } from "../protocols/grpc/envelopes/call-flow.ts";
 import {
   decodeMetadata,
@@ -192,7 +192,7 @@ export class EnvelopedCall implements ChannelCall {
 
   onEnd(): void {
     // Defer a failure by one tick, or the stream would emit it ahead of its buffered messages.
-    if (this.#hasMessages && this.#status?.code !== status.OK) nextTurn(() => this.#passStatus());
+    if (this.#hasMessages && this.#status?.code !== status.OK) onNextTick(() => this.#passStatus());
     else this.#passStatus();
   }
 

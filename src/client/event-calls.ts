@@ -5,7 +5,7 @@
  * connection.
  */
 import { CronosError, isCronosError } from "../base/errors.ts";
-import { textsOfNumbers } from "../base/number-text.ts";
+import { stringifyNumberValues } from "../base/number-text.ts";
 import type {
   DeadLetterSelector,
   EventSelector,
@@ -301,7 +301,7 @@ function selectorRequest({ topic, ids, prefix, meta }: EventSelector): CancelReq
   return {
     topic,
     message_ids: ids ?? [],
-    meta: textsOfNumbers(meta ?? {}),
+    meta: stringifyNumberValues(meta ?? {}),
     ...(prefix === undefined ? {} : { prefix }),
   };
 }

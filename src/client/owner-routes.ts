@@ -16,7 +16,7 @@ import { backoffMs } from "../ports/backoff.ts";
 import { hashedKey } from "../models/documents/placement.ts";
 import type { Layout } from "../models/documents/placement.ts";
 import type { Timer } from "../ports/clock.ts";
-import { within } from "../ports/sleep.ts";
+import { awaitWithTimeout } from "../ports/sleep.ts";
 import { shardOfCall } from "./call-target.ts";
 import type { CallTarget } from "./call-target.ts";
 import { channelOf } from "./envelope-channel.ts";
@@ -162,9 +162,11 @@ export class OwnerRoutes {
   async #switchTo(table: RoutingTable): Promise<void> {
     if (this.#table !== undefined && hasSameRoutes(this.#table, table)) return;
     const settled = this.sent.settled().then(() => true);
-    this.switching = within(this.#parts.clock, SWITCH_MS_MAX, settled).then((isSettled) => {
-      if (isSettled === true) this.#table = table;
-    });
+    this.switching = awaitWithTimeout(this.#parts.clock, SWITCH_MS_MAX, settled).then(
+      (isSettled) => {
+        if (isSettled === true) this.#table = table;
+      },
+    );
     // This await resumes just before the waiting calls do, so no later call can overtake them.
     await this.switching;
     this.switching = undefined;

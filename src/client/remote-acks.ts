@@ -6,7 +6,7 @@
  */
 import type { Client, ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
-import { bytesField, varintField } from "../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../base/protobuf.ts";
 import { errorFromStatus, isErrorCode } from "../protocols/grpc/messages/grpc-status.ts";
 import type { AckResponse } from "../protocols/grpc/messages/messages.ts";
 import { messageDefinition } from "../protocols/grpc/messages/proto-file.ts";
@@ -18,8 +18,8 @@ import { isNotLeaderError } from "./retries.ts";
  * The encoded `success` fields of AckRequest and AckResponse. A successful response starts with its
  * `success` field.
  */
-const requestSuccess = varintField(3, 1);
-const answerSuccess = varintField(1, 1);
+const requestSuccess = encodeVarintField(3, 1);
+const answerSuccess = encodeVarintField(1, 1);
 
 /** A consumer's message about a delivery: an ack, a nack or a lease extension. */
 export type AckMessage =
@@ -90,7 +90,7 @@ export class RemoteAcks {
     return new Promise((resolve, reject) => {
       this.#stream ??= this.#open();
       this.#unanswered.add({ resolve, reject });
-      this.#stream.write(Buffer.concat([bytesField(2, deliveryId), ...fieldsOf(message)]));
+      this.#stream.write(Buffer.concat([encodeBytesField(2, deliveryId), ...fieldsOf(message)]));
     });
   }
 
@@ -136,19 +136,19 @@ export class RemoteAcks {
 }
 
 function fieldsOf(message: AckMessage): readonly Buffer[] {
-  if ("extendMs" in message) return [varintField(8, message.extendMs)];
+  if ("extendMs" in message) return [encodeVarintField(8, message.extendMs)];
   if (message.isAck) {
     const { result } = message;
-    return result === undefined ? [requestSuccess] : [requestSuccess, bytesField(10, result)];
+    return result === undefined ? [requestSuccess] : [requestSuccess, encodeBytesField(10, result)];
   }
   const { error, stack, delayMs, isPostponed, isFinal } = message;
   return [
-    bytesField(4, error),
-    ...(delayMs === undefined ? [] : [varintField(6, delayMs)]),
-    ...(isPostponed === true ? [varintField(7, 1)] : []),
-    ...(stack === undefined ? [] : [bytesField(9, stack)]),
-    ...(isFinal === true ? [varintField(11, 1)] : []),
-    ...(message.postponesKey === true ? [varintField(12, 1)] : []),
+    encodeBytesField(4, error),
+    ...(delayMs === undefined ? [] : [encodeVarintField(6, delayMs)]),
+    ...(isPostponed === true ? [encodeVarintField(7, 1)] : []),
+    ...(stack === undefined ? [] : [encodeBytesField(9, stack)]),
+    ...(isFinal === true ? [encodeVarintField(11, 1)] : []),
+    ...(message.postponesKey === true ? [encodeVarintField(12, 1)] : []),
   ];
 }
 

@@ -2,7 +2,7 @@
  * Implements the events API over gRPC, with the same types, results and errors as an embedded
  * database. Unary operations other than publishing are defined in event-calls.ts.
  */
-import { failInPart } from "../base/outcome.ts";
+import { throwPartlyApplied } from "../base/outcome.ts";
 import type {
   AnyEventInput,
   BatchError,
@@ -110,7 +110,7 @@ async function createGroup(calls: RemoteCalls, group: string, topic: string): Pr
   };
   throwIfFailed(await call<CreateConsumerGroupResponse>("CreateConsumerGroup"));
   return groupInfoFromMessage(
-    await call<ConsumerGroupMetadataMessage>("GetConsumerGroup").catch(failInPart),
+    await call<ConsumerGroupMetadataMessage>("GetConsumerGroup").catch(throwPartlyApplied),
   );
 }
 

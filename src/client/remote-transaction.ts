@@ -6,7 +6,7 @@
 import type { ClientDuplexStream, ServiceError } from "@grpc/grpc-js";
 import { CronosError } from "../base/errors.ts";
 import { Fifo } from "../base/fifo.ts";
-import { textOfNumber, textsOfNumbers } from "../base/number-text.ts";
+import { stringifyIfNumber, stringifyNumberValues } from "../base/number-text.ts";
 import { checkBatchEventCount } from "../engine/events/batch-parts.ts";
 import type { DeliveryRef } from "../engine/events/events-scope-api.ts";
 import type { AnyEventInput } from "../engine/events/events-api.ts";
@@ -170,7 +170,7 @@ function dataOver(ask: SendRequest, answered: string[], now: number): Transactio
 }
 
 function tagsOf({ meta }: { readonly meta?: AnyEventInput["meta"] | undefined }): DataValue {
-  return meta === undefined ? undefined : textsOfNumbers(meta);
+  return meta === undefined ? undefined : stringifyNumberValues(meta);
 }
 
 function eventsOver(
@@ -192,7 +192,7 @@ function eventsOver(
       const refusal = eventValidationError(event, 1);
       if (refusal !== undefined) throw refusal;
       const { topic, id, at, priority } = event;
-      const payload = textOfNumber(event.payload);
+      const payload = stringifyIfNumber(event.payload);
       const delay = at === undefined ? { in: event.in ?? 0 } : {};
       const safely = options.replace === "unless-running" && { replace: true, unlessRunning: true };
       const how = { ...options, ...safely, priority, ...delay };

@@ -10,8 +10,8 @@ import type { NatsConnection } from "@nats-io/transport-node";
 import { isError } from "../base/any-realm.ts";
 import { connectNatsServer } from "../log/jetstream/connect-nats.ts";
 import type { NatsOptions } from "../log/jetstream/connect-nats.ts";
-import { shownAddress } from "../log/jetstream/nats-address.ts";
-import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
+import { redactNatsAddress } from "../log/jetstream/nats-address.ts";
+import { NATS_REQUEST_TIMEOUT_MS } from "../log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../log/jetstream/stream-config.ts";
 import { brokerFindings, streamReplicaCount } from "./broker-findings.ts";
 import type {
@@ -64,7 +64,7 @@ export async function brokerReport(
   connection: NatsConnection,
   place: BrokerOptions,
 ): Promise<BrokerReport> {
-  const { servers: addresses, monitors = [], timeoutMs = REQUEST_MS } = place;
+  const { servers: addresses, monitors = [], timeoutMs = NATS_REQUEST_TIMEOUT_MS } = place;
   const waitMs = REPORT_TIMEOUTS * timeoutMs;
   const names = shardLogNames(place)
     .flatMap((shard) => [shard, `${shard}-lease`, `${shard}-parts`])
@@ -115,7 +115,7 @@ async function askServer(
   options: NatsOptions,
   readViews: ReadViews,
 ): Promise<BrokerServer & { readonly views?: readonly StreamView[] }> {
-  const address = shownAddress(servers[0]);
+  const address = redactNatsAddress(servers[0]);
   try {
     const connection = await connectNatsServer(servers, options);
     const { info } = connection;

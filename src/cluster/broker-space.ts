@@ -12,9 +12,9 @@
  */
 import { jetstreamManager } from "@nats-io/jetstream";
 import type { NatsConnection } from "@nats-io/transport-node";
-import { isDenied } from "../log/jetstream/ensure-stream.ts";
-import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
-import { streamNameOf, subjectOf } from "../log/jetstream/stream-config.ts";
+import { isNatsPermissionError } from "../log/jetstream/ensure-stream.ts";
+import { NATS_REQUEST_TIMEOUT_MS } from "../log/jetstream/shard-stream.ts";
+import { streamNameOf, logSubjectOf } from "../log/jetstream/stream-config.ts";
 import type { Clock } from "../ports/clock.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { LOG_HELD_BYTES_MAX } from "../shard/flusher.ts";
@@ -77,7 +77,7 @@ export class NatsBrokerSpace implements BrokerSpace {
     this.#warn = warn;
     this.#connection = connection;
     this.#options = place;
-    this.#timeoutMs = place.timeoutMs ?? REQUEST_MS;
+    this.#timeoutMs = place.timeoutMs ?? NATS_REQUEST_TIMEOUT_MS;
     this.#everyShard = new NatsPeers(connection, { ...place, shard: "full" });
   }
 
@@ -142,7 +142,7 @@ export class NatsBrokerSpace implements BrokerSpace {
     const place = this.#options;
     const { streams } = await this.#manager();
     const room = `${place.shard}-room`;
-    const probe = { streams, name: streamNameOf(room, place), subject: subjectOf(room, place) };
+    const probe = { streams, name: streamNameOf(room, place), subject: logSubjectOf(room, place) };
     const enoughBytes = 2 * Math.max(LOG_HELD_BYTES_MAX * shardLogNames(place).length, logsBytes);
     const freeBytes = await probeFreeBytes(probe, enoughBytes);
     if (freeBytes === undefined) {
@@ -162,7 +162,7 @@ export class NatsBrokerSpace implements BrokerSpace {
       // The account's limit counts each copy of a message.
       return limits.max_storage > 0 ? (limits.max_storage - storage) / replicas : Infinity;
     } catch (error) {
-      this.#isAccountDenied = isDenied(error);
+      this.#isAccountDenied = isNatsPermissionError(error);
       return Infinity;
     }
   }

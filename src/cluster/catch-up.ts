@@ -1,6 +1,6 @@
 /** Lets a follower wait until it has applied all records that the leader has now. */
 import type { Clock } from "../ports/clock.ts";
-import { sleep, within } from "../ports/sleep.ts";
+import { sleep, awaitWithTimeout } from "../ports/sleep.ts";
 import { sendNodeRequest } from "./node-request.ts";
 import type { Peers } from "./peers.ts";
 
@@ -25,7 +25,9 @@ export async function catchUpWithLeader(
   if (node.lastLeader === undefined) return true;
   const until = clock.monotonic() + 2 * timeoutMs;
   const asking = sendNodeRequest(peers, node.lastLeader, { kind: "index" });
-  const wanted = Number((await within(clock, 2 * timeoutMs, asking).catch(() => undefined)) ?? 0);
+  const wanted = Number(
+    (await awaitWithTimeout(clock, 2 * timeoutMs, asking).catch(() => undefined)) ?? 0,
+  );
   while (node.index < wanted && clock.monotonic() < until) await sleep(clock, POLL_MS);
   return node.index >= wanted;
 }

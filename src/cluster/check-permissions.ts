@@ -10,7 +10,7 @@ import { createInbox, headers, PermissionViolationError } from "@nats-io/transpo
 import type { NatsConnection } from "@nats-io/transport-node";
 import { CronosError } from "../base/errors.ts";
 import { inboxPrefixOf } from "../log/jetstream/cluster-name.ts";
-import { streamNameOf, subjectOf } from "../log/jetstream/stream-config.ts";
+import { streamNameOf, logSubjectOf } from "../log/jetstream/stream-config.ts";
 import { versionRisk } from "./broker-findings.ts";
 import { heartbeatSubjectOf } from "./nats-peers.ts";
 import type { NatsPeersOptions } from "./nats-peers.ts";
@@ -86,7 +86,9 @@ function streamProbes(place: NatsPeersOptions, version: string): Probe[] {
   const needed = [
     // Do not probe appends on nats-server 2.9. It replicates a message before rejecting it, and its
     // copies diverge easily.
-    ...(versionRisk(version) === undefined ? shards.map((shard) => subjectOf(shard, place)) : []),
+    ...(versionRisk(version) === undefined
+      ? shards.map((shard) => logSubjectOf(shard, place))
+      : []),
     ...streams.map((stream) => `$JS.API.STREAM.INFO.${stream}`),
     ...streams.map((stream) => `$JS.API.STREAM.MSG.GET.${stream}`),
   ];

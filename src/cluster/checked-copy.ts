@@ -3,8 +3,8 @@
  * may have diverged without knowing it yet, and its rows must not be copied.
  */
 import { CronosError } from "../base/errors.ts";
-import { hasRecord } from "../log/jetstream/own-history.ts";
-import type { RecordMark } from "../log/jetstream/own-history.ts";
+import { streamHasRecord } from "../log/jetstream/own-history.ts";
+import type { RecordIdentity } from "../log/jetstream/own-history.ts";
 import { initialCopyProgress, copyRows, throttleRequests } from "./copy-rows.ts";
 import type { CopyProgress } from "./copy-rows.ts";
 import type { NodeHistory } from "./history.ts";
@@ -31,8 +31,8 @@ export async function copyVerifiedRows(
   history: NodeHistory,
   sources: CopySources,
 ): Promise<CopyProgress> {
-  const isLost = async (mark: RecordMark | undefined): Promise<boolean> => {
-    return mark !== undefined && !(await hasRecord(log, clock, mark));
+  const isLost = async (mark: RecordIdentity | undefined): Promise<boolean> => {
+    return mark !== undefined && !(await streamHasRecord(log, clock, mark));
   };
   let hasPages = (await copyPlace.read())?.from !== undefined;
   let source: string | undefined;

@@ -12,7 +12,7 @@ import { NatsBrokerSpace } from "./broker-space.ts";
 import type { BrokerSpace } from "./broker-space.ts";
 import { connectNats } from "../log/jetstream/connect-nats.ts";
 import type { NatsTls } from "../log/jetstream/connect-nats.ts";
-import { shownAddress } from "../log/jetstream/nats-address.ts";
+import { redactNatsAddress } from "../log/jetstream/nats-address.ts";
 import { openNatsLogStream } from "../log/jetstream/nats-log-stream.ts";
 import { NatsShardStream } from "../log/jetstream/nats-shard-stream.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
@@ -141,7 +141,7 @@ export async function connectNode(
 
 function unreachable(error: unknown, { servers, tls }: NodeConnectionOptions): CronosError {
   const text = isError(error) ? error.message : String(error);
-  const shown = servers.map((server) => shownAddress(server));
+  const shown = servers.map((server) => redactNatsAddress(server));
   const advice = tls === undefined ? "" : tlsAdvice(text, tls);
   const hint = advice + loginAdvice(text) + handshakeAdvice(text, tls);
   const problem = `Cannot reach the log of the cluster at ${shown.join(",")}: ${text}${hint}`;

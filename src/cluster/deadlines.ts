@@ -2,7 +2,7 @@
  * The cluster timeouts that an operator can configure. docs/operations/cluster.md lists what
  * depends on each.
  */
-import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
+import { NATS_REQUEST_TIMEOUT_MS } from "../log/jetstream/shard-stream.ts";
 
 export interface ClusterTimeouts {
   /** How long the lease is valid after a claim or a renewal. */
@@ -11,7 +11,10 @@ export interface ClusterTimeouts {
   readonly timeoutMs: number;
 }
 
-export const defaultClusterTimeouts: ClusterTimeouts = { leaseMs: 2_000, timeoutMs: REQUEST_MS };
+export const defaultClusterTimeouts: ClusterTimeouts = {
+  leaseMs: 2_000,
+  timeoutMs: NATS_REQUEST_TIMEOUT_MS,
+};
 
 /**
  * Returns how long a client waits for a leader. It covers the lease, a NATS election and a

@@ -1,7 +1,7 @@
 /** Chooses the next leader for a handover, and waits until that node has all records. */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
-import { within } from "../ports/sleep.ts";
+import { awaitWithTimeout } from "../ports/sleep.ts";
 import type { ClusterMembers, Heartbeat } from "./members.ts";
 import type { Leader } from "./node-options.ts";
 import { sendNodeRequest } from "./node-request.ts";
@@ -37,11 +37,11 @@ export async function findSuccessor(own: OutgoingLeader, to: string | undefined)
   let problem = new CronosError("UNAVAILABLE", "No other node can become the leader");
   if (nodes.length === 0) throw problem;
   const preparing = leader?.prepare?.() ?? Promise.resolve();
-  await within(clock, PREPARE_MS_MAX, preparing).catch(() => undefined);
+  await awaitWithTimeout(clock, PREPARE_MS_MAX, preparing).catch(() => undefined);
   for (const { node } of nodes) {
     try {
       const asking = sendNodeRequest(peers, node, { kind: "ready", index: index() });
-      const ready = await within(clock, 2 * timeoutMs, asking);
+      const ready = await awaitWithTimeout(clock, 2 * timeoutMs, asking);
       if (ready !== undefined) return ready;
     } catch (error) {
       problem = toCronosError(error);

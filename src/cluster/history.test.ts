@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryStateFile } from "../../test/support/memory-state-file.ts";
 import { hasDiverged } from "../log/jetstream/own-history.ts";
-import type { RecordMark } from "../log/jetstream/own-history.ts";
+import type { RecordIdentity } from "../log/jetstream/own-history.ts";
 import { NodeHistory } from "./history.ts";
 
 async function at(index: number) {
-  const file = memoryStateFile<RecordMark>();
+  const file = memoryStateFile<RecordIdentity>();
   await file.write({ index, crc: 100 + index });
   return { file, history: await NodeHistory.open(file, "log") };
 }

@@ -3,44 +3,48 @@
  * each flush, so the rows on disk never include a later record, even after a crash during the
  * flush. log/jetstream/own-history.ts compares them with the stream.
  */
-import { otherHistory } from "../log/jetstream/own-history.ts";
-import type { OwnHistory, RecordMark } from "../log/jetstream/own-history.ts";
+import { divergedHistoryError } from "../log/jetstream/own-history.ts";
+import type { LocalHistory, RecordIdentity } from "../log/jetstream/own-history.ts";
 import type { Disk } from "../ports/disk.ts";
 import { stateFile } from "./state-file.ts";
 import type { StateFile } from "./state-file.ts";
 
-export function historyFile(disk: Disk, directory: string): StateFile<RecordMark> {
-  return stateFile<RecordMark>(disk, directory, "history");
+export function historyFile(disk: Disk, directory: string): StateFile<RecordIdentity> {
+  return stateFile<RecordIdentity>(disk, directory, "history");
 }
 
-export class NodeHistory implements OwnHistory {
-  readonly #file: StateFile<RecordMark>;
+export class NodeHistory implements LocalHistory {
+  readonly #file: StateFile<RecordIdentity>;
   readonly #stream: string;
-  #newest: RecordMark | undefined;
-  #saved: RecordMark | undefined;
+  #newest: RecordIdentity | undefined;
+  #saved: RecordIdentity | undefined;
   #saving: Promise<unknown> = Promise.resolve();
 
-  private constructor(file: StateFile<RecordMark>, stream: string, saved: RecordMark | undefined) {
+  private constructor(
+    file: StateFile<RecordIdentity>,
+    stream: string,
+    saved: RecordIdentity | undefined,
+  ) {
     this.#file = file;
     this.#stream = stream;
     this.#newest = this.#saved = saved;
   }
 
   /** `stream` is named in errors. */
-  static async open(file: StateFile<RecordMark>, stream: string): Promise<NodeHistory> {
+  static async open(file: StateFile<RecordIdentity>, stream: string): Promise<NodeHistory> {
     return new NodeHistory(file, stream, await file.read());
   }
 
-  get newest(): RecordMark | undefined {
+  get newest(): RecordIdentity | undefined {
     return this.#newest;
   }
 
-  add({ chain, ...mark }: RecordMark & { readonly chain: number }): void {
+  add({ chain, ...mark }: RecordIdentity & { readonly chain: number }): void {
     const newest = this.#newest;
     if (newest !== undefined) {
       const ahead = mark.index - newest.index;
       const crc = ahead === 0 ? mark.crc : ahead === 1 ? chain : newest.crc;
-      if (crc !== newest.crc) throw otherHistory(this.#stream, newest.index);
+      if (crc !== newest.crc) throw divergedHistoryError(this.#stream, newest.index);
       // After a restart, the records since the last flush are read again.
       if (ahead <= 0) return;
     }
@@ -59,7 +63,7 @@ export class NodeHistory implements OwnHistory {
   }
 
   /** Adopts the newest record of another node, whose rows are replacing the local rows. */
-  replace(newest: RecordMark | undefined): void {
+  replace(newest: RecordIdentity | undefined): void {
     this.#newest = newest;
   }
 }

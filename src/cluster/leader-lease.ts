@@ -23,7 +23,7 @@ import { epoch } from "../base/ids.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import type { Clock } from "../ports/clock.ts";
 import type { Random } from "../ports/random.ts";
-import { within } from "../ports/sleep.ts";
+import { awaitWithTimeout } from "../ports/sleep.ts";
 import type { Leadership } from "../shard/shard-options.ts";
 import { defaultClusterTimeouts } from "./deadlines.ts";
 import type { ClusterTimeouts } from "./deadlines.ts";
@@ -286,7 +286,7 @@ export class LeaderLease implements Leadership {
       if (isStored && ends === this.#ends) this.#grant(sent);
       return isStored;
     });
-    const sending = within(clock, this.#deadlines.timeoutMs, writing);
+    const sending = awaitWithTimeout(clock, this.#deadlines.timeoutMs, writing);
     this.#sending = sending.catch(() => undefined);
     const isStored = (await sending) === true;
     // The sequence may hold another node's claim, or this claim if only the response was lost.

@@ -9,9 +9,9 @@
  */
 import { CronosError } from "../base/errors.ts";
 import type { Clock } from "../ports/clock.ts";
-import type { Channel, ChannelReader, Listening, Network } from "../ports/network.ts";
+import type { Channel, ChannelReader, NetworkListener, Network } from "../ports/network.ts";
 import type { Random } from "../ports/random.ts";
-import { within } from "../ports/sleep.ts";
+import { awaitWithTimeout } from "../ports/sleep.ts";
 import { LINK_VERSION } from "./link.ts";
 import type { NodeStream } from "./node-stream.ts";
 import { NodeStreams } from "./node-streams.ts";
@@ -53,7 +53,7 @@ export class LeaderNetwork implements Network {
     });
   }
 
-  async listen(_address: string, accept: (channel: Channel) => void): Promise<Listening> {
+  async listen(_address: string, accept: (channel: Channel) => void): Promise<NetworkListener> {
     this.#accept = accept;
     return { close: () => void (this.#accept === accept && (this.#accept = undefined)) };
   }
@@ -64,7 +64,7 @@ export class LeaderNetwork implements Network {
     if (leader === undefined || !holdsLease()) throw noLeader(address);
     const port = ["link", LINK_VERSION, own().shard, own().epoch, leader.epoch].join(" ");
     const stream = this.#streams.open(peerName(leader), { port, ends: {} });
-    const isTaken = await within(clock, ACCEPT_MS_MAX, stream.isTaken);
+    const isTaken = await awaitWithTimeout(clock, ACCEPT_MS_MAX, stream.isTaken);
     if (isTaken === true && !stream.destroyed) return this.#channelOf(stream, leader);
     stream.destroy();
     throw noLeader(address);

@@ -8,7 +8,7 @@ import type { Epoch } from "../base/ids.ts";
 import { openStreamLog } from "../log/jetstream/jetstream-log.ts";
 import type { StreamLog } from "../log/jetstream/jetstream-log.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
-import { within } from "../ports/sleep.ts";
+import { awaitWithTimeout } from "../ports/sleep.ts";
 import { findSuccessor } from "./find-successor.ts";
 import type { LeaderLease } from "./leader-lease.ts";
 import type { LogHolds } from "./log-holds.ts";
@@ -160,6 +160,6 @@ export class LeaderTerm {
     if (next === undefined || !wasOurs) return;
     // Notify the successor, which would otherwise notice only at its next tick.
     const taking = sendNodeRequest(peers, next, { kind: "lead" });
-    await within(clock, this.#parts.timeoutMs, taking).catch(() => undefined);
+    await awaitWithTimeout(clock, this.#parts.timeoutMs, taking).catch(() => undefined);
   }
 }

@@ -10,8 +10,8 @@ import { must } from "../base/assert.ts";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { notRunError } from "../base/outcome.ts";
 import type { Clock, Timer } from "../ports/clock.ts";
-import type { Channel, Listening, Network } from "../ports/network.ts";
-import { within } from "../ports/sleep.ts";
+import type { Channel, NetworkListener, Network } from "../ports/network.ts";
+import { awaitWithTimeout } from "../ports/sleep.ts";
 import { Link } from "./link.ts";
 import type { CausalClock } from "./link.ts";
 import { SHARDS_MAX } from "./slot-map.ts";
@@ -110,7 +110,7 @@ export class Links {
   readonly #ups: ((shard: number) => void)[] = [];
   readonly #downs: ((shard: number) => void)[] = [];
   readonly #redials: Timer[] = [];
-  #listening: Listening | undefined;
+  #listening: NetworkListener | undefined;
   #isClosed = false;
 
   constructor(parts: LinksParts) {
@@ -214,7 +214,7 @@ export class Links {
   /** Resolves when the other processes have received all earlier messages, or do not respond. */
   async heard(): Promise<void> {
     const pings = this.others.map((shard) => this.#call(shard, "ping", []));
-    await within(this.#parts.clock, DELIVERY_MS_MAX, Promise.allSettled(pings));
+    await awaitWithTimeout(this.#parts.clock, DELIVERY_MS_MAX, Promise.allSettled(pings));
   }
 
   async listen(): Promise<void> {

@@ -12,8 +12,8 @@
  */
 import { CronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
-import { runsOfTail } from "../log/jetstream/fenced-runs.ts";
-import { appendRefusal } from "../log/jetstream/publish-outcome.ts";
+import { loadFencedRunsFromTail } from "../log/jetstream/fenced-runs.ts";
+import { appendRefusedError } from "../log/jetstream/publish-outcome.ts";
 import type { PublishOutcome, ShardStream } from "../log/jetstream/shard-stream.ts";
 import { readTail } from "../log/jetstream/stream-tail.ts";
 import type { Log } from "../log/log.ts";
@@ -97,7 +97,7 @@ export class LogSpaceGuard {
 
   async #refuse({ name }: ShardStream): Promise<PublishOutcome> {
     this.#refused("here");
-    const error = appendRefusal("DISK_FULL", name, { text: "too little room is left" });
+    const error = appendRefusedError("DISK_FULL", name, { text: "too little room is left" });
     return { kind: "refused", error };
   }
 
@@ -212,7 +212,7 @@ export class LogSpaceGuard {
     if (log !== undefined) return log.trim(logIndex(before));
     // Full servers reject lease claims, so there may be no leader. Purge the stream directly.
     const tail = await readTail(stream, clock);
-    const runs = await runsOfTail(stream, clock, tail);
+    const runs = await loadFencedRunsFromTail(stream, clock, tail);
     if (runs === undefined || tail.head === undefined) return undefined;
     const first = logIndex(Math.min(before, tail.head.record.index));
     return first > runs.first ? stream.purgeBefore(runs.sequenceOf(first)) : undefined;

@@ -16,12 +16,12 @@
 import { CronosError, isCronosError } from "../base/errors.ts";
 import { logIndex } from "../base/ids.ts";
 import { fetchMessage } from "../log/jetstream/fetch-message.ts";
-import { runsOfTail } from "../log/jetstream/fenced-runs.ts";
+import { loadFencedRunsFromTail } from "../log/jetstream/fenced-runs.ts";
 import { openStreamLog } from "../log/jetstream/jetstream-log.ts";
-import { recordOf } from "../log/jetstream/message.ts";
+import { decodeRecordMessage } from "../log/jetstream/message.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import { endOfLog, readTail } from "../log/jetstream/stream-tail.ts";
-import type { LogPlace } from "../log/jetstream/stream-tail.ts";
+import type { RecordIndexAndCrc } from "../log/jetstream/stream-tail.ts";
 import type { Log, LogRecord } from "../log/log.ts";
 import type { SegmentLog } from "../log/segments/segment-log.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -130,7 +130,7 @@ function appendRecord(log: Log, { body, ...record }: LogRecord): Promise<void> {
 }
 
 /** Returns the position after which the log starts in the stream. */
-async function beginning(own: SegmentLog): Promise<LogPlace> {
+async function beginning(own: SegmentLog): Promise<RecordIndexAndCrc> {
   const { first } = own;
   if (first > own.head) {
     // The log's time is stored in its newest record, so a fully trimmed log needs an empty record.
@@ -150,10 +150,10 @@ async function isMoved({ own, stream, clock }: MoveLogOptions): Promise<boolean>
   const end = endOfLog(tail);
   const next = logIndex(Math.min(end.index, own.head) + 1);
   if (end.index > own.head) {
-    const runs = await runsOfTail(stream, clock, tail);
+    const runs = await loadFencedRunsFromTail(stream, clock, tail);
     if (runs === undefined || next < runs.first) throw otherDatabase(stream);
     const message = await fetchMessage(stream, clock, runs.sequenceOf(next));
-    const { chain } = recordOf(stream, message);
+    const { chain } = decodeRecordMessage(stream, message);
     if (chain !== (await own.crcBefore(next))) throw otherDatabase(stream);
     return true;
   }

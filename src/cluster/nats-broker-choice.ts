@@ -5,7 +5,7 @@ import { connectNatsServer } from "../log/jetstream/connect-nats.ts";
 import type { ServerPreference } from "../log/jetstream/connect-nats.ts";
 import { isStreamMissing } from "../log/jetstream/ensure-stream.ts";
 import { hostAndPort } from "../log/jetstream/nats-address.ts";
-import { REQUEST_MS } from "../log/jetstream/shard-stream.ts";
+import { NATS_REQUEST_TIMEOUT_MS } from "../log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../log/jetstream/stream-config.ts";
 import type { BrokerOptions } from "./broker-report.ts";
 import type { BrokerSwitcher } from "./leave-broker.ts";
@@ -17,7 +17,7 @@ export function natsBrokerSwitcher(
   place: BrokerOptions,
   preference: ServerPreference,
 ): BrokerSwitcher {
-  const { servers, shard, timeoutMs: timeout = REQUEST_MS } = place;
+  const { servers, shard, timeoutMs: timeout = NATS_REQUEST_TIMEOUT_MS } = place;
   const answersOver = async (over: NatsConnection): Promise<boolean> => {
     try {
       const { streams } = await jetstreamManager(over, { timeout, checkAPI: false });

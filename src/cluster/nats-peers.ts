@@ -13,8 +13,8 @@ import type { Msg, NatsConnection, Subscription } from "@nats-io/transport-node"
 import { isError } from "../base/any-realm.ts";
 import { asBuffer } from "../base/as-buffer.ts";
 import { CronosError } from "../base/errors.ts";
-import { prefixOf } from "../log/jetstream/cluster-name.ts";
-import type { InCluster } from "../log/jetstream/cluster-name.ts";
+import { clusterPrefixOf } from "../log/jetstream/cluster-name.ts";
+import type { ClusterNameOptions } from "../log/jetstream/cluster-name.ts";
 import { RealClock } from "../ports/real-clock.ts";
 import { defaultClusterTimeouts } from "./deadlines.ts";
 import { ChunkedResponses } from "./long-answers.ts";
@@ -32,7 +32,7 @@ const ANSWER_TIMEOUTS = 5;
  */
 const nextHeader = "Cronosdb-Next";
 
-export interface NatsPeersOptions extends InCluster {
+export interface NatsPeersOptions extends ClusterNameOptions {
   /** The shard's name. Shard and node names consist of letters, digits, "-" and "_". */
   readonly shard: string;
   readonly node: string;
@@ -44,7 +44,7 @@ export interface NatsPeersOptions extends InCluster {
  * subjects.
  */
 export function heartbeatSubjectOf(place: NatsPeersOptions): string {
-  return `${prefixOf(place)}.nodes.${place.shard}`;
+  return `${clusterPrefixOf(place)}.nodes.${place.shard}`;
 }
 
 export interface SentHeartbeat {

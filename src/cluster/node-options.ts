@@ -1,6 +1,6 @@
 /** The options of a ClusterNode. */
 import type { CronosError } from "../base/errors.ts";
-import type { OwnHistory, RecordMark } from "../log/jetstream/own-history.ts";
+import type { LocalHistory, RecordIdentity } from "../log/jetstream/own-history.ts";
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import type { Log } from "../log/log.ts";
 import type { Clock } from "../ports/clock.ts";
@@ -51,7 +51,7 @@ export interface ClusterNodeOptions {
   readonly base: BaseTree;
   readonly copyPlace: CopyProgressFile;
   /** The file that stores the index and checksum of the node's newest record (see history.ts). */
-  readonly historyFile: StateFile<RecordMark>;
+  readonly historyFile: StateFile<RecordIdentity>;
   /** Saves a copy of the base tree before it is replaced, and resolves with the copy's location. */
   readonly setAside: () => Promise<string>;
   readonly memtableBytesMax: number;
@@ -62,7 +62,7 @@ export interface ClusterNodeOptions {
   /** Starts a server on the follower's rows. Closing that server does not delay a takeover. */
   readonly follow?: (rows: FollowerRows) => Promise<Leader>;
   /** Receives the replica at a clean shutdown, so that it can be saved for the next start. */
-  readonly onRowsLeft?: (replica: Replica, history: OwnHistory) => Promise<void>;
+  readonly onRowsLeft?: (replica: Replica, history: LocalHistory) => Promise<void>;
   readonly onRole?: (role: Role) => void;
   /** Called when a leader stops serving because its lease has expired, and when it resumes. */
   readonly onPause?: (isPaused: boolean) => void;

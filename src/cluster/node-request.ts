@@ -15,7 +15,7 @@
  */
 import { CronosError, toCronosError } from "../base/errors.ts";
 import type { ErrorCode } from "../base/errors.ts";
-import { orUndefined } from "../base/or-undefined.ts";
+import { tryOrUndefined } from "../base/or-undefined.ts";
 import type { Peers } from "./peers.ts";
 
 export type NodeRequest =
@@ -86,5 +86,5 @@ export async function encodeNodeResponse(answer: () => Promise<string>): Promise
 }
 
 function answerOf(bytes: Buffer): Answer | undefined {
-  return orUndefined(() => JSON.parse(bytes.toString()) as Answer);
+  return tryOrUndefined(() => JSON.parse(bytes.toString()) as Answer);
 }

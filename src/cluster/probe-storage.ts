@@ -8,7 +8,7 @@
  */
 import { JetStreamApiError } from "@nats-io/jetstream";
 import type { StreamAPI } from "@nats-io/jetstream";
-import { isDenied } from "../log/jetstream/ensure-stream.ts";
+import { isNatsPermissionError } from "../log/jetstream/ensure-stream.ts";
 
 /** JetStream's error code for "no suitable peers for placement". */
 const noPeersCode = 10005;
@@ -56,7 +56,7 @@ async function fits(probe: StorageProbe, bytes: number): Promise<boolean | undef
   try {
     await streams.add({ name, subjects: [subject], num_replicas: REPLICAS, max_bytes: bytes });
   } catch (error) {
-    if (isDenied(error)) return undefined;
+    if (isNatsPermissionError(error)) return undefined;
     if (!(error instanceof JetStreamApiError) || error.code === electingCode) throw error;
     return error.code === noPeersCode ? !error.message.includes("insufficient storage") : undefined;
   }

@@ -10,7 +10,7 @@ import { assert, must } from "../base/assert.ts";
 import { CronosError, isCronosError } from "../base/errors.ts";
 import type { Key } from "../base/key.ts";
 import type { Clock } from "../ports/clock.ts";
-import { sleep, within } from "../ports/sleep.ts";
+import { sleep, awaitWithTimeout } from "../ports/sleep.ts";
 import type { ReadView } from "../store/base-tree.ts";
 import { ApplyGate } from "./apply-gate.ts";
 import type { ClusterMembers } from "./members.ts";
@@ -185,7 +185,7 @@ export class ReplicaCheck {
   async #askAll(nodes: readonly string[], request: NodeRequest): Promise<Map<string, string>> {
     const { clock, peers, timeoutMs } = this.#parts;
     const asked = nodes.map(async (node) => {
-      const asking = within(clock, timeoutMs, sendNodeRequest(peers, node, request));
+      const asking = awaitWithTimeout(clock, timeoutMs, sendNodeRequest(peers, node, request));
       const answer = answerIn(await asking.catch(() => undefined));
       return answer === undefined ? [] : [[node, answer] as const];
     });

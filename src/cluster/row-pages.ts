@@ -17,7 +17,7 @@ import { epoch, logIndex } from "../base/ids.ts";
 import type { LogIndex } from "../base/ids.ts";
 import { keyFromBytes, keyToBytes } from "../base/key.ts";
 import type { Key } from "../base/key.ts";
-import type { LogPlace } from "../log/jetstream/stream-tail.ts";
+import type { RecordIndexAndCrc } from "../log/jetstream/stream-tail.ts";
 import { MutationArena } from "../log/mutation-arena.ts";
 import { decodeMutations } from "../log/mutation-codec.ts";
 import { decodeRecord, encodeRecordHeader } from "../log/record.ts";
@@ -35,7 +35,7 @@ export function encodePageRequest(start: Key): Buffer {
 }
 
 /** Builds the requested page. Throws CORRUPTION if a row cannot be read. */
-export function encodeRowPage(base: BaseTree, question: Buffer, seen?: LogPlace): Buffer {
+export function encodeRowPage(base: BaseTree, question: Buffer, seen?: RecordIndexAndCrc): Buffer {
   const bytesMax = question.readUInt32LE(0);
   const start = keyFromBytes(question.subarray(4));
   const index = logIndex(base.appliedIndex + 1);
@@ -88,7 +88,7 @@ export function applyRowPage(page: Buffer, rows: Memtable): RowPage {
  * Returns the newest record that the page's rows may include. Throws CORRUPTION if the page is
  * damaged.
  */
-export function newestRecordOfPage(page: Buffer): LogPlace | undefined {
+export function newestRecordOfPage(page: Buffer): RecordIndexAndCrc | undefined {
   const { record, chain } = decodePage(page);
   return record.time === 0 ? undefined : { index: record.time, crc: chain };
 }

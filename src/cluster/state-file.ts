@@ -1,5 +1,5 @@
 /** Stores a small piece of node state in a JSON file that is replaced atomically. */
-import { systemCode } from "../base/any-realm.ts";
+import { systemErrorCode } from "../base/any-realm.ts";
 import type { Disk } from "../ports/disk.ts";
 import { changeAndSync, readWholeFile } from "../ports/whole-file.ts";
 
@@ -32,7 +32,7 @@ export function stateFile<T>(disk: Disk, directory: string, name: string): State
       try {
         await disk.remove(path);
       } catch (error) {
-        if (systemCode(error) !== "ENOENT") throw error;
+        if (systemErrorCode(error) !== "ENOENT") throw error;
         return;
       }
       await disk.syncDirectory(directory);

@@ -6,7 +6,7 @@
  */
 import type { ShardStream } from "../log/jetstream/shard-stream.ts";
 import type { Clock } from "../ports/clock.ts";
-import { sleep, within } from "../ports/sleep.ts";
+import { sleep, awaitWithTimeout } from "../ports/sleep.ts";
 
 /**
  * The number of consecutive unanswered probes after which the node gives up. Probes are counted
@@ -49,7 +49,7 @@ export class ShutdownTimeout {
       // During an election the servers reject requests at once, so wait a full timeout after a
       // failure too.
       const answer = leases.state().catch(() => sleep(clock, timeoutMs));
-      const isAnswered = (await within(clock, timeoutMs, answer)) !== undefined;
+      const isAnswered = (await awaitWithTimeout(clock, timeoutMs, answer)) !== undefined;
       unanswered = isAnswered ? 0 : unanswered + 1;
       if (isAnswered) await sleep(clock, PAUSE_MS);
     }

@@ -1,5 +1,5 @@
 /** Parses the SELECT statement. */
-import { namedZone } from "../base/time-zone.ts";
+import { findTimeZone } from "../base/time-zone.ts";
 import type { Expression, Field, Fill, SelectStatement, Target } from "./ast.ts";
 import {
   acceptComma,
@@ -193,6 +193,6 @@ function parseTimeZone(cursor: TokenCursor): string | undefined {
   }
   if (zone.kind !== "string") throw new ParseError("expected string argument in tz()");
   if (zone.value === "") return "UTC";
-  if (namedZone(zone.value) !== undefined) return zone.value;
+  if (findTimeZone(zone.value) !== undefined) return zone.value;
   throw new ParseError(`unable to find time zone ${zone.value}`);
 }

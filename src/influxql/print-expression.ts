@@ -5,7 +5,7 @@
  */
 import { unreachable } from "../base/assert.ts";
 import { floorDivide } from "../base/bigints.ts";
-import { dayOf } from "../base/calendar.ts";
+import { epochDaysToDate } from "../base/calendar.ts";
 import type { Binary, Expression, Reference } from "./ast.ts";
 import { formatDuration, formatMonths } from "./duration.ts";
 import { plainDigits } from "./plain-digits.ts";
@@ -129,7 +129,7 @@ export function printTime(ns: bigint): string {
 
 function dayAt(ns: bigint): typeof lastDay {
   const days = floorDivide(ns, DAY_NS);
-  const { year, month, day } = dayOf(Number(days));
+  const { year, month, day } = epochDaysToDate(Number(days));
   const text = `${String(year).padStart(4, "0")}-${pad(month)}-${pad(day)}T`;
   return { start: days * DAY_NS, text };
 }

@@ -3,7 +3,7 @@ import { types } from "node:util";
 import { CronosError, toCronosError } from "../base/errors.ts";
 import { invalidArgument } from "../base/invalid-argument.ts";
 import { PermanentError } from "../base/permanent-error.ts";
-import { thrownText } from "../base/thrown-text.ts";
+import { formatErrorSummary } from "../base/thrown-text.ts";
 import type { StoredEvent } from "../engine/events/events-api.ts";
 import type { Json, SchemaIssue, StandardSchema } from "../engine/library/jobs-api.ts";
 import { isThenable } from "../engine/library/transact.ts";
@@ -23,7 +23,7 @@ export function toJson(field: string, value: unknown, bytesMax: number): string 
   try {
     json = JSON.stringify(value);
   } catch (cause) {
-    const text = `${field} cannot be stored as JSON: ${thrownText(cause)}`;
+    const text = `${field} cannot be stored as JSON: ${formatErrorSummary(cause)}`;
     throw new CronosError("INVALID_ARGUMENT", text, { cause });
   }
   // Maps, sets and promises would silently become "{}".

@@ -80,7 +80,7 @@ export function encodeRecordHeader(record: LogAppend, chain: number): EncodedHea
 export function decodeRecord(bytes: Buffer, offset: number, bodyBytesMax: number): RecordDecoding {
   const available = bytes.length - offset;
   if (available < recordHeaderBytes) return { kind: "short", bytesNeeded: recordHeaderBytes };
-  if (isBlank(bytes, offset, offset + recordHeaderBytes)) return { kind: "blank" };
+  if (isAllZeros(bytes, offset, offset + recordHeaderBytes)) return { kind: "blank" };
   const bodyLength = bytes.readUInt32LE(offset + 4);
   if (bodyLength > bodyBytesMax) {
     return { kind: "bad", problem: `body length ${bodyLength} is over ${bodyBytesMax}` };
@@ -121,7 +121,7 @@ export function chainProblem(
 }
 
 /** Returns whether the bytes from `start` to `end` are all zero. */
-export function isBlank(bytes: Uint8Array, start: number, end: number): boolean {
+export function isAllZeros(bytes: Uint8Array, start: number, end: number): boolean {
   for (let at = start; at < end; at++) if (bytes[at] !== 0) return false;
   return true;
 }

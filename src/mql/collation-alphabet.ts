@@ -3,19 +3,19 @@
  * locale.
  */
 import { partitionPoint } from "../base/partition-point.ts";
-import type { CompareText } from "../bson/compare.ts";
+import type { StringComparator } from "../bson/compare.ts";
 import { allCharacters, SEPARATOR } from "./collation-characters.ts";
 
 /** ICU sorts this character after all others. */
 export const LAST = "\uffff";
 
 export class Alphabet {
-  readonly #compare: CompareText;
+  readonly #compare: StringComparator;
   readonly #characters: readonly string[];
   /** One character for each base letter: "a", but neither "A" nor "æ". */
   readonly #letters: string[] = [];
 
-  constructor(compareBase: CompareText, contractions: readonly string[]) {
+  constructor(compareBase: StringComparator, contractions: readonly string[]) {
     this.#compare = compareBase;
     this.#characters = allCharacters().concat(contractions).sort(compareBase);
     let end = SEPARATOR;

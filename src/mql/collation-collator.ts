@@ -7,15 +7,16 @@
  * Prefixing one string with an ignorable non-Latin character disables both shortcuts. That is
  * slower, so the prefix is only added where a shortcut can go wrong.
  */
-import type { CompareText } from "../bson/compare.ts";
+import type { StringComparator } from "../bson/compare.ts";
 import { hasAccentedLetters } from "./collation-contractions.ts";
 
 const beyondLatin = /[\u02b0-\uffff]/;
 
-export function consistentCompare(locale: string, options: Intl.CollatorOptions): CompareText {
+export function consistentCompare(locale: string, options: Intl.CollatorOptions): StringComparator {
   const collator = new Intl.Collator(locale, options);
   const { compare } = collator;
-  const thorough: CompareText = (a, b) => compare((b[0] === "\u034f" ? "\ufeff" : "\u034f") + a, b);
+  const thorough: StringComparator = (a, b) =>
+    compare((b[0] === "\u034f" ? "\ufeff" : "\u034f") + a, b);
   if (hasAccentedLetters(locale)) {
     return (a, b) => (beyondLatin.test(a) || beyondLatin.test(b) ? thorough(a, b) : compare(a, b));
   }

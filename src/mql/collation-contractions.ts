@@ -2,7 +2,7 @@
  * Finds contractions: sequences of characters that collate as one unit, such as "aa" in Danish.
  * Intl does not list them, so candidates are tested with the collator.
  */
-import type { CompareText } from "../bson/compare.ts";
+import type { StringComparator } from "../bson/compare.ts";
 import { compareSimplicity, SEPARATOR } from "./collation-characters.ts";
 
 /** The maximum number of characters in an ICU contraction. */
@@ -12,11 +12,11 @@ export const CONTRACTION_LENGTH_MAX = 8;
  * Returns whether two strings collate differently when they are adjacent than when they are
  * separated.
  */
-export function areJoined(first: string, second: string, compare: CompareText): boolean {
+export function areJoined(first: string, second: string, compare: StringComparator): boolean {
   return compare(first + second, first + SEPARATOR + second) !== 0;
 }
 
-function isContraction(characters: readonly string[], compare: CompareText): boolean {
+function isContraction(characters: readonly string[], compare: StringComparator): boolean {
   return compare(characters.join(""), characters.join(SEPARATOR)) !== 0;
 }
 
@@ -24,7 +24,7 @@ function isContraction(characters: readonly string[], compare: CompareText): boo
  * Returns the contractions that characters of `text` can form, shortest first. The characters need
  * not be adjacent, because a contraction can skip an accent.
  */
-export function contractionsIn(text: string, compare: CompareText): readonly string[] {
+export function contractionsIn(text: string, compare: StringComparator): readonly string[] {
   const characters = [...text.normalize("NFD")];
   if (characters.length > CONTRACTION_LENGTH_MAX) return [];
   const found = new Set<string>();
@@ -88,7 +88,7 @@ function shapes(): readonly Shape[] {
 }
 
 /** Returns the contractions of a locale that match a pattern from shapes(). */
-export function contractionsOf(compare: CompareText): readonly string[] {
+export function contractionsOf(compare: StringComparator): readonly string[] {
   const append = (starts: readonly string[], ends: readonly string[]): readonly string[] => {
     return starts.flatMap((start) => ends.map((end) => start + end));
   };

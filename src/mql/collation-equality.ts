@@ -10,7 +10,7 @@
 import { memoize } from "../base/maps.ts";
 import { countWork } from "../base/work-meter.ts";
 import { compareUtf8 } from "../bson/compare.ts";
-import type { CompareText } from "../bson/compare.ts";
+import type { StringComparator } from "../bson/compare.ts";
 import { Alphabet } from "./collation-alphabet.ts";
 import { contractionsOf } from "./collation-contractions.ts";
 import { TextFolder } from "./collation-fold.ts";
@@ -89,11 +89,11 @@ function spend(a: string, b: string, spent: Spent = { length: 0 }): number {
   return (spent.length += Math.max(a.length, b.length));
 }
 
-function compareTextOf(atOnce: CountedCompare, inSteps: CompareInSteps): CompareText {
-  const unlessLong: CompareText = (a, b) => {
+function compareTextOf(atOnce: CountedCompare, inSteps: CompareInSteps): StringComparator {
+  const unlessLong: StringComparator = (a, b) => {
     return Math.max(a.length, b.length) > PIECE_LENGTH && a !== b ? Number.NaN : atOnce(a, b);
   };
-  const forParts = (): CompareText => {
+  const forParts = (): StringComparator => {
     const spent = { length: 0 };
     return (a, b) => atOnce(a, b, spent);
   };
@@ -234,7 +234,7 @@ function folderOf(level: CollationLevel): TextFolder {
   // The search for units requires accents to be compared from left to right, unlike in Canadian
   // French. The direction does not affect equality.
   const locale = level.locale.replace(/^fr\b.*?(?=-u-|$)/, "fr");
-  const compareBy = (sensitivity: Sensitivity): CompareText => {
+  const compareBy = (sensitivity: Sensitivity): StringComparator => {
     return collatorOf({ ...level, locale, options: { ...level.options, sensitivity } });
   };
   const { sensitivity, numeric = false, ignorePunctuation } = level.options;
@@ -253,7 +253,7 @@ function folderOf(level: CollationLevel): TextFolder {
 const ALPHABETS_MAX = 64;
 const alphabets = new Map<string, Alphabet>();
 
-function alphabetOf(name: string, compareBy: (own: Sensitivity) => CompareText): Alphabet {
+function alphabetOf(name: string, compareBy: (own: Sensitivity) => StringComparator): Alphabet {
   let alphabet = alphabets.get(name);
   if (alphabet === undefined) {
     alphabet = new Alphabet(compareBy("base"), contractionsOf(compareBy("variant")));

@@ -15,7 +15,7 @@
  * result depends only on the string, never on the state of the caches. Folded forms are stored in
  * indexes, so a change to any result requires a new FOLD_VERSION.
  */
-import type { CompareText } from "../bson/compare.ts";
+import type { StringComparator } from "../bson/compare.ts";
 import { SEPARATOR } from "./collation-characters.ts";
 import { areJoined, CONTRACTION_LENGTH_MAX } from "./collation-contractions.ts";
 import type { Speller } from "./collation-speller.ts";
@@ -28,9 +28,9 @@ import { codesOf, TextBuilder } from "./text-builder.ts";
 export const FOLD_VERSION = 2;
 
 export interface FoldOptions {
-  readonly compare: CompareText;
+  readonly compare: StringComparator;
   /** Compares by base letters alone. */
-  readonly compareBase: CompareText;
+  readonly compareBase: StringComparator;
   readonly speller: Speller;
   /** Whether runs of digits are compared as numbers. */
   readonly hasNumbers: boolean;

@@ -2,7 +2,7 @@
  * Limits the collation work that runs without pausing. The limits do not apply to index keys,
  * because a stored document must always have its keys.
  */
-import type { CompareText } from "../bson/compare.ts";
+import type { StringComparator } from "../bson/compare.ts";
 import { compareLevels } from "./collation-order.ts";
 import type { CollationLevel } from "./collation-order.ts";
 import { mqlError } from "./mql-error.ts";
@@ -31,7 +31,7 @@ export function checkCollated(count: number, max: number, what: string): void {
 }
 
 /** Works like compareLevels(), but throws instead of reading all of a very long string. */
-export function limitedCompare(levels: readonly CollationLevel[]): CompareText {
+export function limitedCompare(levels: readonly CollationLevel[]): StringComparator {
   const compare = compareLevels(levels);
   const hidesSpace = levels.some((level) => level.hidesSpace);
   const max = COMPARED_LENGTH_MAX;

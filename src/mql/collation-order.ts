@@ -3,7 +3,7 @@
  * strengths. Other combinations of options use a sequence of collators, in which the first
  * difference decides.
  */
-import type { CompareText } from "../bson/compare.ts";
+import type { StringComparator } from "../bson/compare.ts";
 import { compareUtf8 } from "../bson/compare.ts";
 import { consistentCompare } from "./collation-collator.ts";
 
@@ -70,7 +70,7 @@ const BACKWARDS = "fr-CA";
  * Returns the comparison function of a level. If the level hides spaces, the caller must remove
  * them first.
  */
-export function collatorOf({ locale, options }: CollationLevel): CompareText {
+export function collatorOf({ locale, options }: CollationLevel): StringComparator {
   return consistentCompare(locale, options);
 }
 
@@ -80,11 +80,11 @@ export function withoutSpace(text: string): string {
 }
 
 /** Returns a comparison function that is decided by the first level at which two strings differ. */
-export function compareLevels(levels: readonly CollationLevel[]): CompareText {
+export function compareLevels(levels: readonly CollationLevel[]): StringComparator {
   const [level, ...others] = levels;
   if (level === undefined) return compareUtf8;
   const compare = collatorOf(level);
-  const first: CompareText = level.hidesSpace
+  const first: StringComparator = level.hidesSpace
     ? (a, b) => compare(withoutSpace(a), withoutSpace(b))
     : compare;
   if (others.length === 0) return first;

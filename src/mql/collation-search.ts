@@ -5,7 +5,7 @@
  * sensitivity. Every candidate covers a part of the outline. A prefix is viable only if the string
  * sorts between its lowest and highest continuation, so wrong candidates are rejected early.
  */
-import type { CompareText } from "../bson/compare.ts";
+import type { StringComparator } from "../bson/compare.ts";
 import { SEPARATOR } from "./collation-characters.ts";
 
 export interface Candidate {
@@ -24,7 +24,7 @@ interface Bounds {
 export function findUnits(
   text: string,
   candidates: readonly (readonly Candidate[])[],
-  compare: CompareText,
+  compare: StringComparator,
 ): readonly string[] | undefined {
   const bounds = boundsOf(text, candidates, compare);
   const last = candidates.length - 1;
@@ -57,7 +57,7 @@ export function findUnits(
 function boundsOf(
   text: string,
   candidates: readonly (readonly Candidate[])[],
-  compare: CompareText,
+  compare: StringComparator,
 ): readonly (Bounds | undefined)[] {
   const bounds: (Bounds | undefined)[] = [];
   const last = candidates.length - 1;

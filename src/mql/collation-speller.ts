@@ -9,7 +9,7 @@
  *
  * Invariant: the units, with SEPARATOR between them, compare as equal to the text.
  */
-import type { CompareText } from "../bson/compare.ts";
+import type { StringComparator } from "../bson/compare.ts";
 import { LAST } from "./collation-alphabet.ts";
 import type { Alphabet } from "./collation-alphabet.ts";
 import { compareSimplicity, SEPARATOR } from "./collation-characters.ts";
@@ -18,7 +18,7 @@ import { findUnits } from "./collation-search.ts";
 import type { Candidate } from "./collation-search.ts";
 
 export interface SpellerOptions {
-  readonly compare: CompareText;
+  readonly compare: StringComparator;
   /**
    * The speller for the next coarser sensitivity, or undefined if `compare` considers only base
    * letters.
@@ -44,7 +44,7 @@ const ascii = Array.from({ length: 0x80 }, (_, code) => String.fromCharCode(code
 const ACCENT = "\u0301";
 
 export class Speller {
-  readonly compare: CompareText;
+  readonly compare: StringComparator;
   readonly #coarser: Speller | undefined;
   readonly #alphabet: () => Alphabet;
   readonly #spellings = new Map<string, readonly string[]>();

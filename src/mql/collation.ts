@@ -2,12 +2,12 @@
  * The interface of a collation: the rules for comparing strings that a MongoDB collation document
  * specifies.
  */
-import type { CompareText } from "../bson/compare.ts";
+import type { StringComparator } from "../bson/compare.ts";
 import type { BsonDocument } from "../bson/types.ts";
 import type { Working } from "./steps.ts";
 
 export interface Collation {
-  readonly compareText: CompareText;
+  readonly compareText: StringComparator;
   /** Returns a canonical form that all equal strings share. Index keys and groups use it. */
   foldText(text: string): string;
   /** Works like foldText(), but pauses in long strings. It is omitted if folding is always fast. */

@@ -1,7 +1,12 @@
 /** Compares large arrays, documents and collated strings with pauses. */
 import { must } from "../base/assert.ts";
-import { compareFieldHeads, compareUnlessLong, isNested, textOf } from "../bson/compare.ts";
-import type { CompareText } from "../bson/compare.ts";
+import {
+  compareFieldTypeAndName,
+  compareWithinBudget,
+  isDocumentOrArray,
+  stringOrSymbolText,
+} from "../bson/compare.ts";
+import type { StringComparator } from "../bson/compare.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
 import { interruptible } from "./large-values.ts";
 import { isTurnDue } from "./pauses.ts";
@@ -16,34 +21,39 @@ type Nested = BsonArray | BsonDocument;
 export type Order = number | Working<number>;
 
 /** Works like compareInSteps(), but avoids the cost of a generator for a short comparison. */
-export function orderOf(a: BsonValue, b: BsonValue, compareText?: CompareText): Order {
-  return compareUnlessLong(a, b, compareText) ?? compareParts(a, b, compareText);
+export function orderOf(a: BsonValue, b: BsonValue, compareText?: StringComparator): Order {
+  return compareWithinBudget(a, b, compareText) ?? compareParts(a, b, compareText);
 }
 
 /** Works like compareValues(), but can be interrupted; see pauses.ts. */
-export function compareLarge(a: BsonValue, b: BsonValue, compareText?: CompareText): number {
-  return compareUnlessLong(a, b, compareText) ?? interruptible(compareParts(a, b, compareText));
+export function compareLarge(a: BsonValue, b: BsonValue, compareText?: StringComparator): number {
+  return compareWithinBudget(a, b, compareText) ?? interruptible(compareParts(a, b, compareText));
 }
 
 export function* compareInSteps(
   a: BsonValue,
   b: BsonValue,
-  compareText?: CompareText,
+  compareText?: StringComparator,
 ): Working<number> {
-  return compareUnlessLong(a, b, compareText) ?? (yield* compareParts(a, b, compareText));
+  return compareWithinBudget(a, b, compareText) ?? (yield* compareParts(a, b, compareText));
 }
 
 /** Compares two arrays, two documents or two collated strings with pauses. */
-function* compareParts(a: BsonValue, b: BsonValue, compareText?: CompareText): Working<number> {
-  if (!isNested(a)) return yield* must(compareText?.inSteps)(textOf(a), textOf(b));
+function* compareParts(
+  a: BsonValue,
+  b: BsonValue,
+  compareText?: StringComparator,
+): Working<number> {
+  if (!isDocumentOrArray(a))
+    return yield* must(compareText?.inSteps)(stringOrSymbolText(a), stringOrSymbolText(b));
   const others = (b as Nested).entries();
   for (const part of a.entries()) {
     if (isTurnDue()) yield undefined;
     const other = others.next().value;
     if (other === undefined) return 1;
     const order =
-      (typeof part[0] === "string" && compareFieldHeads(part as Field, other as Field)) ||
-      (compareUnlessLong(part[1], other[1], compareText) ??
+      (typeof part[0] === "string" && compareFieldTypeAndName(part as Field, other as Field)) ||
+      (compareWithinBudget(part[1], other[1], compareText) ??
         (yield* compareParts(part[1], other[1], compareText)));
     if (order !== 0) return order;
   }

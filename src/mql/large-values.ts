@@ -3,7 +3,7 @@
  * second.
  */
 import { countWork } from "../base/work-meter.ts";
-import { Elements, readValue } from "../bson/read.ts";
+import { ElementCursor, readValue } from "../bson/read.ts";
 import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../bson/types.ts";
@@ -30,7 +30,7 @@ const ENCODED_BYTES_MAX = 512 * 1024 * 1024;
 
 export function* readInSteps(raw: RawValue): Working<BsonValue> {
   if (!isLargeRaw(raw)) return readValue(raw);
-  const elements = new Elements(raw.bytes, raw.at);
+  const elements = new ElementCursor(raw.bytes, raw.at);
   const array: BsonValue[] = [];
   const document = new Map<string, BsonValue>();
   while (elements.next()) {

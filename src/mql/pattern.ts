@@ -4,7 +4,7 @@
  * atomic groups needs backtracking, which throws when it exceeds a step limit.
  */
 import { isCronosError } from "../base/errors.ts";
-import { countBytes, countWork } from "../base/work-meter.ts";
+import { countWorkForBytes, countWork } from "../base/work-meter.ts";
 import type { BsonRegex } from "../bson/types.ts";
 import { mqlError } from "./mql-error.ts";
 import { completed, finished, inFrame, isResumed } from "./pauses.ts";
@@ -154,7 +154,7 @@ export class Pattern {
   }
 
   #mayOccur({ bytes, start, end }: Subject): boolean {
-    countBytes(end - start);
+    countWorkForBytes(end - start);
     return this.#required.length === 0 || bytes.subarray(start, end).includes(this.#required);
   }
 

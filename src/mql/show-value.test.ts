@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDecimal } from "../bson/decimal-text.ts";
-import { Binary, BsonDate, BsonRegex, doubleOf, minKey, Timestamp } from "../bson/types.ts";
+import { Binary, BsonDate, BsonRegex, toBsonDouble, minKey, Timestamp } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 import { showField, showValue } from "./show-value.ts";
 
@@ -11,7 +11,7 @@ const cases: readonly (readonly [value: BsonValue | undefined, shown: string])[]
   ['a"b', String.raw`"a\"b"`],
   [5, "5"],
   [5n, "5"],
-  [doubleOf(5), "5.0"],
+  [toBsonDouble(5), "5.0"],
   [-0, "-0.0"],
   [1e10, "10000000000.0"],
   [1.5, "1.5"],

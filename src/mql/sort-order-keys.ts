@@ -7,8 +7,8 @@
  */
 import { must } from "../base/assert.ts";
 import { countWork } from "../base/work-meter.ts";
-import { missingKey, orderedKey, orderedKeyOf } from "../bson/ordered-key.ts";
-import { Elements, findElement, readValue } from "../bson/read.ts";
+import { missingValueKey, orderedKey, orderedKeyOfRaw } from "../bson/ordered-key.ts";
+import { ElementCursor, findElement, readValue } from "../bson/read.ts";
 import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, undefinedValue } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
@@ -45,8 +45,8 @@ const emptyArrayKey = orderedKey(undefinedValue);
 
 /** Converts a value to an order-preserving string. */
 export const keepKey: KeepValue = (value) => {
-  if (value === undefined) return missingKey;
-  return value === emptyArray ? emptyArrayKey : orderedKeyOf(value);
+  if (value === undefined) return missingValueKey;
+  return value === emptyArray ? emptyArrayKey : orderedKeyOfRaw(value);
 };
 
 /** Works like keepKey(), but pauses in a large value. */
@@ -110,7 +110,7 @@ function firstOf(places: readonly Reached[], reader: SortKeyReader): readonly un
   countWork(ELEMENT_WORK * places.length);
   const array = arrayIn(places);
   if (array === undefined) return places.map((place) => keptAt(place, reader));
-  const elements = new Elements(array.bytes, array.at);
+  const elements = new ElementCursor(array.bytes, array.at);
   let first: readonly unknown[] | undefined;
   while (elements.next()) {
     const element = elements.keep();
@@ -140,7 +140,7 @@ function* firstInSteps(
   }
   const array = arrayIn(places);
   if (array === undefined || !isLargeRaw(array)) return firstOf(places, reader);
-  const elements = new Elements(array.bytes, array.at);
+  const elements = new ElementCursor(array.bytes, array.at);
   let first: readonly unknown[] | undefined;
   while (elements.next()) {
     const element = elements.keep();
@@ -209,7 +209,7 @@ function follow({ path, value: start, step: from }: Reached): Reached {
 }
 
 function elementAt({ bytes, at }: RawValue, index: number): RawValue | undefined {
-  const elements = new Elements(bytes, at);
+  const elements = new ElementCursor(bytes, at);
   for (let each = 0; elements.next(); each++) if (each === index) return elements;
   return undefined;
 }

@@ -3,7 +3,7 @@
  * elements.
  */
 import { countWork } from "../base/work-meter.ts";
-import { Elements, findElement, readValue } from "../bson/read.ts";
+import { ElementCursor, findElement, readValue } from "../bson/read.ts";
 import type { RawValue } from "../bson/read.ts";
 import { bsonTypes, isArray } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
@@ -45,7 +45,7 @@ function* followInSteps(raw: RawValue, names: readonly Buffer[], into: BsonValue
   const named = findElement(raw.bytes, raw.at, name);
   if (named !== undefined) yield* followInSteps(named, rest, into);
   if (raw.type !== bsonTypes.array) return;
-  const elements = new Elements(raw.bytes, raw.at);
+  const elements = new ElementCursor(raw.bytes, raw.at);
   while (elements.next()) {
     if (elements.type === bsonTypes.document) yield* followInSteps(elements, names, into);
     countWork(ELEMENT_WORK + ((elements.end - elements.at) >> 5));
@@ -74,7 +74,7 @@ function follow(value: RawValue, names: readonly Buffer[], values: BsonValue[]):
 
 export function elementsOf(array: RawValue): RawValue[] {
   const values: RawValue[] = [];
-  const elements = new Elements(array.bytes, array.at);
+  const elements = new ElementCursor(array.bytes, array.at);
   while (elements.next()) values.push(elements.keep());
   return values;
 }

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDecimal } from "../bson/decimal-text.ts";
-import { doubleOf } from "../bson/types.ts";
+import { toBsonDouble } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
 import { isWhole, wholeNumber } from "./whole-number.ts";
 
@@ -9,7 +9,7 @@ const cases: readonly (readonly [value: BsonValue, whole: bigint | undefined, is
   [
     [5, 5n, true],
     [-5n, -5n, true],
-    [doubleOf(5), 5n, true],
+    [toBsonDouble(5), 5n, true],
     [-2.9, -2n, false],
     [parseDecimal("1.20e1") ?? null, 12n, true],
     [parseDecimal("-1.5") ?? null, -1n, false],

@@ -1,6 +1,6 @@
 /** Converts BSON numbers of any type to 64-bit integers. */
 import { isInt64 } from "../base/bigints.ts";
-import { toWhole } from "../bson/arithmetic.ts";
+import { toExactBigInt } from "../bson/arithmetic.ts";
 import { readDecimal } from "../bson/decimal.ts";
 import { Decimal128, Double, isNumeric } from "../bson/types.ts";
 import type { BsonValue } from "../bson/types.ts";
@@ -32,5 +32,5 @@ function truncated(value: BsonValue | undefined): bigint | undefined {
 
 /** Whether a number has no fraction. */
 export function isWhole(value: BsonValue | undefined): boolean {
-  return isNumeric(value) && toWhole(value) !== undefined;
+  return isNumeric(value) && toExactBigInt(value) !== undefined;
 }

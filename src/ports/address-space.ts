@@ -1,6 +1,6 @@
 /** The virtual address space of this process, as far as the system reports it. */
 import { readFileSync } from "node:fs";
-import { orUndefined } from "../base/or-undefined.ts";
+import { tryOrUndefined } from "../base/or-undefined.ts";
 
 export interface AddressSpace {
   /** The size of the address space in bytes, or Infinity if it is unknown. */
@@ -31,5 +31,5 @@ export function parseAddressSpace({ limits, status, stat }: ProcessFiles): Addre
 }
 
 function read(name: keyof ProcessFiles): string {
-  return orUndefined(() => readFileSync(`/proc/self/${name}`, "latin1")) ?? "";
+  return tryOrUndefined(() => readFileSync(`/proc/self/${name}`, "latin1")) ?? "";
 }

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { AsyncLocalStorage } from "node:async_hooks";
 import { test } from "node:test";
 import { scenarioPause } from "../../test/support/scenario-pause.ts";
-import { AwaitedWork } from "./awaited-work.ts";
+import { PendingWorkTracker } from "./awaited-work.ts";
 
 const forEver = 600_000;
 
 test("next() waits only for handlers and writes that are in progress", async () => {
-  const work = new AwaitedWork();
+  const work = new PendingWorkTracker();
   assert.equal(work.next(forEver), undefined);
   assert.equal(
     work.handle(() => 1),
@@ -28,7 +28,7 @@ test("next() waits only for handlers and writes that are in progress", async () 
 });
 
 test("a handler that sleeps on the clock is not awaited until it resumes", async () => {
-  const work = new AwaitedWork();
+  const work = new PendingWorkTracker();
   const resumes: (() => void)[] = [];
   let end = (): void => {};
   const handler = work.handle(async () => {
@@ -51,8 +51,8 @@ test("a handler that sleeps on the clock is not awaited until it resumes", async
 
 test("clocks share one AsyncLocalStorage, and each pauses only its own handler", (t) => {
   const run = t.mock.method(AsyncLocalStorage.prototype, "run");
-  const outer = new AwaitedWork();
-  const inner = new AwaitedWork();
+  const outer = new PendingWorkTracker();
+  const inner = new PendingWorkTracker();
   void outer.handle(() => inner.handle(async () => void outer.pause()));
   assert.equal(outer.next(forEver), undefined);
   assert.ok(inner.next(forEver) !== undefined);
@@ -60,7 +60,7 @@ test("clocks share one AsyncLocalStorage, and each pauses only its own handler",
 });
 
 test("stalled handlers are abandoned after the timeout, but writes are not", async () => {
-  const work = new AwaitedWork();
+  const work = new PendingWorkTracker();
   void work.handle(() => new Promise(() => {}));
   await work.next(1);
   assert.equal(work.next(forEver), undefined);

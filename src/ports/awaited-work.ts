@@ -12,13 +12,13 @@
  * and nothing has happened for several ticks.
  */
 import { AsyncLocalStorage } from "node:async_hooks";
-import { nextTurn, sleep } from "./machine-time.ts";
+import { onNextTick, sleep } from "./machine-time.ts";
 
 /**
  * The number of event loop ticks in one round. Each tick drains the promise queue, so one would be
  * enough for code that awaits only promises. The others are for code that yields with setImmediate.
  */
-const ROUND_TURNS = 8;
+const TICKS_PER_ROUND = 8;
 /**
  * The number of busy rounds without handler activity after which idle() stops waiting. The program
  * is then probably calling the database in a loop that may never end.
@@ -36,9 +36,9 @@ interface Handler {
  * because before Node 24 an instance is never collected and slows down every promise in the
  * process.
  */
-const current = new AsyncLocalStorage<ReadonlyMap<AwaitedWork, Handler>>();
+const current = new AsyncLocalStorage<ReadonlyMap<PendingWorkTracker, Handler>>();
 
-export class AwaitedWork {
+export class PendingWorkTracker {
   readonly #handlers = new Set<Handler>();
   #writes = 0;
   /** A counter of activity that may start more work. idle() waits until it stops changing. */
@@ -100,7 +100,7 @@ export class AwaitedWork {
   async idle(patienceMs: number): Promise<void> {
     for (;;) {
       const stepsBefore = this.#steps;
-      await passRound();
+      await waitSeveralTicks();
       const next = this.next(patienceMs);
       if (next !== undefined) {
         await next;
@@ -143,10 +143,10 @@ export class AwaitedWork {
 }
 
 /** Waits for several event loop ticks, so that pending callbacks and their follow-ups can run. */
-export function passRound(): Promise<void> {
+export function waitSeveralTicks(): Promise<void> {
   return new Promise((resolve) => {
     let turns = 0;
-    const pass = (): void => (turns++ < ROUND_TURNS ? nextTurn(pass) : resolve());
+    const pass = (): void => (turns++ < TICKS_PER_ROUND ? onNextTick(pass) : resolve());
     pass();
   });
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { DirectWrites } from "./direct-writes.ts";
+import { DirectWritePolicy } from "./direct-writes.ts";
 
-function after(...durationsMs: number[]): DirectWrites {
-  const writes = new DirectWrites();
+function after(...durationsMs: number[]): DirectWritePolicy {
+  const writes = new DirectWritePolicy();
   for (const ms of durationsMs) writes.took(ms, 400);
   return writes;
 }

@@ -18,7 +18,7 @@ const TRUST_MAX = 8;
 /** A single write that takes this long disables direct writes immediately. */
 const STALL_MS = 10;
 
-export class DirectWrites {
+export class DirectWritePolicy {
   #trust = 0;
   #isOn = false;
   /** Whether the previous write was large, which suggests that many callers are still active. */

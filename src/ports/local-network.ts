@@ -2,7 +2,7 @@
  * Connects shards that run in the same process. Bytes arrive in the next tick of the event loop.
  */
 import type { Clock } from "./clock.ts";
-import type { Channel, ChannelReader, Listening, Network } from "./network.ts";
+import type { Channel, ChannelReader, NetworkListener, Network } from "./network.ts";
 
 export class LocalNetwork implements Network {
   readonly #clock: Clock;
@@ -12,7 +12,7 @@ export class LocalNetwork implements Network {
     this.#clock = clock;
   }
 
-  async listen(address: string, accept: (channel: Channel) => void): Promise<Listening> {
+  async listen(address: string, accept: (channel: Channel) => void): Promise<NetworkListener> {
     this.#listeners.set(address, accept);
     return { close: () => void this.#listeners.delete(address) };
   }

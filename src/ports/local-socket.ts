@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import * as fs from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { currentPlatform } from "./platform.ts";
-import { privateDirectory, removeDirectory } from "./real-directories.ts";
+import { createPrivateTempDirectory, removeDirectory } from "./real-directories.ts";
 
 /**
  * Socket paths are limited to 103 bytes on macOS and 107 on Linux. Node silently truncates longer
@@ -63,7 +63,7 @@ async function withDescriptorAlias<T>(
 }
 
 async function withLinkAlias<T>(directory: string, use: (alias: string) => Promise<T>): Promise<T> {
-  const parent = privateDirectory();
+  const parent = createPrivateTempDirectory();
   try {
     const alias = join(parent, "d");
     await fs.symlink(resolve(directory), alias);

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { hostname } from "node:os";
 import { test } from "node:test";
-import { ownLockText, parseLockHolder, refuseIfAlive } from "./lock-holder.ts";
+import { lockTextForThisProcess, parseLockHolder, throwIfHolderAlive } from "./lock-holder.ts";
 
 test("parseLockHolder() accepts the lock files of all versions, and nothing else", async () => {
   const first = { pid: 4711, started: "boot 1" };
@@ -20,19 +20,19 @@ test("parseLockHolder() accepts the lock files of all versions, and nothing else
     ["", undefined],
   ];
   for (const [text, expected] of cases) assert.deepEqual(parseLockHolder(text), expected, text);
-  const own = parseLockHolder(await ownLockText(socket));
+  const own = parseLockHolder(await lockTextForThisProcess(socket));
   const expected = { pid: process.pid, started: "", host: hostname(), socket };
   assert.deepEqual({ ...own, started: "" }, expected);
 });
 
-test("refuseIfAlive() names directory and holder, and says what to do", async () => {
-  const text = await ownLockText(undefined);
-  await assert.rejects(refuseIfAlive("data", text), {
+test("throwIfHolderAlive() names directory and holder, and says what to do", async () => {
+  const text = await lockTextForThisProcess(undefined);
+  await assert.rejects(throwIfHolderAlive("data", text), {
     code: "LOCKED",
     message:
       "Directory data cannot be locked: held by this process. Close it there, or use another " +
       "directory; a copy opens once the file LOCK in it is removed",
   });
   // The process is running, but nothing listens on its socket.
-  await refuseIfAlive("data", await ownLockText("LOCK.0123abcd"));
+  await throwIfHolderAlive("data", await lockTextForThisProcess("LOCK.0123abcd"));
 });

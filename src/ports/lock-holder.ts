@@ -13,9 +13,9 @@
  */
 import * as fs from "node:fs/promises";
 import { hostname } from "node:os";
-import { systemCode } from "../base/any-realm.ts";
+import { systemErrorCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import { orUndefined } from "../base/or-undefined.ts";
+import { tryOrUndefined } from "../base/or-undefined.ts";
 import { isListening } from "./lock-socket.ts";
 
 export interface LockHolder {
@@ -29,7 +29,7 @@ export interface LockHolder {
 let ownOwner: Pick<LockHolder, "owner"> = {};
 
 /** Records the supervising process `owner` in all locks that this process takes from now on. */
-export function holdLocksFor(owner: number): void {
+export function setLockOwnerPid(owner: number): void {
   ownOwner = { owner };
 }
 
@@ -37,7 +37,7 @@ export function holdLocksFor(owner: number): void {
 const socketNames = /^LOCK\.[0-9a-f]{8}$/;
 
 /** Returns the contents of the LOCK file for this process. */
-export async function ownLockText(socket: string | undefined): Promise<string> {
+export async function lockTextForThisProcess(socket: string | undefined): Promise<string> {
   const { pid } = process;
   const started = (await startOf(pid)) ?? "";
   const own: LockHolder = { pid, started, host: hostname(), ...ownOwner };
@@ -55,7 +55,7 @@ export function shortLockText(text: string): string {
 
 /** Parses a LOCK file. Returns undefined if the text is invalid or incomplete. */
 export function parseLockHolder(text: string): LockHolder | undefined {
-  const parsed = orUndefined(() => JSON.parse(text) as Readonly<Record<string, unknown>> | null);
+  const parsed = tryOrUndefined(() => JSON.parse(text) as Readonly<Record<string, unknown>> | null);
   const { pid, started, host, socket, owner } = parsed ?? {};
   if (typeof pid !== "number" || !Number.isSafeInteger(pid) || pid <= 0) return undefined;
   if (typeof started !== "string") return undefined;
@@ -69,7 +69,7 @@ export function parseLockHolder(text: string): LockHolder | undefined {
 }
 
 /** Throws LOCKED if the holder that `text` names is alive. */
-export async function refuseIfAlive(directory: string, text: string): Promise<void> {
+export async function throwIfHolderAlive(directory: string, text: string): Promise<void> {
   const holder = parseLockHolder(text);
   if (holder === undefined) return;
   const { host, socket } = holder;
@@ -96,7 +96,7 @@ async function isRunning(holder: LockHolder): Promise<boolean> {
     process.kill(holder.pid, 0);
   } catch (error) {
     // EPERM means that the process exists but belongs to another user.
-    if (systemCode(error) !== "EPERM") return false;
+    if (systemErrorCode(error) !== "EPERM") return false;
   }
   const started = await startOf(holder.pid);
   return started === undefined || holder.started === "" || started === holder.started;
@@ -104,8 +104,8 @@ async function isRunning(holder: LockHolder): Promise<boolean> {
 
 /** Boot id and start time of a process; undefined where the system does not provide them. */
 async function startOf(pid: number): Promise<string | undefined> {
-  const bootId = await readIfThere("/proc/sys/kernel/random/boot_id");
-  const stat = await readIfThere(`/proc/${pid}/stat`);
+  const bootId = await readFileIfExists("/proc/sys/kernel/random/boot_id");
+  const stat = await readFileIfExists(`/proc/${pid}/stat`);
   if (bootId === undefined || stat === undefined) return undefined;
   // The start time is field 22. Count from the end of field 2, which may contain spaces and
   // parentheses.
@@ -117,11 +117,11 @@ async function startOf(pid: number): Promise<string | undefined> {
  * Returns a file's contents or a dangling symbolic link's target, or undefined if the path is
  * missing.
  */
-export async function readIfThere(path: string): Promise<string | undefined> {
+export async function readFileIfExists(path: string): Promise<string | undefined> {
   try {
     return await fs.readFile(path, "utf8");
   } catch (error) {
-    const code = systemCode(error);
+    const code = systemErrorCode(error);
     if (code === "ENOENT") return fs.readlink(path).catch(() => undefined);
     if (code === "ESRCH") return undefined;
     throw error;

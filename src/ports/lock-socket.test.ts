@@ -5,7 +5,7 @@ import { join } from "node:path";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { Worker } from "node:worker_threads";
-import { isListening, listenIn } from "./lock-socket.ts";
+import { isListening, listenOnLockSocket } from "./lock-socket.ts";
 
 async function directoryFor(context: TestContext): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), "cronosdb-socket-"));
@@ -19,7 +19,7 @@ test("isListening() is true until the listener closes, whatever the path's lengt
   const isLinux = process.platform === "linux";
   for (const each of isLinux ? [directory, long] : [directory]) {
     await mkdir(each, { recursive: true });
-    const close = await listenIn(each, "s");
+    const close = await listenOnLockSocket(each, "s");
     assert.equal(await isListening(each, "s"), true);
     assert.ok((await readdir(each)).includes("s"));
     await close();
@@ -54,5 +54,5 @@ test("isListening() is true while the listener is busy, not once its thread ende
 
 test("listenIn() rejects if the socket cannot be created", async (t) => {
   const directory = await directoryFor(t);
-  await assert.rejects(listenIn(join(directory, "none"), "s"));
+  await assert.rejects(listenOnLockSocket(join(directory, "none"), "s"));
 });

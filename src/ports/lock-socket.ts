@@ -10,11 +10,11 @@
 import * as fs from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import { join } from "node:path";
-import { systemCode } from "../base/any-realm.ts";
+import { systemErrorCode } from "../base/any-realm.ts";
 import { removeSocket, withSocketAddress } from "./local-socket.ts";
-import { withTrueTicks } from "./machine-time.ts";
+import { withRealNextTick } from "./machine-time.ts";
 import { isOutOfDescriptors } from "./open-files.ts";
-import { privateFile } from "./real-disk-modes.ts";
+import { privateFileMode } from "./real-disk-modes.ts";
 
 /** The error codes which prove that no process is listening. Other errors are inconclusive. */
 const deadCodes: ReadonlySet<string | undefined> = new Set(["ECONNREFUSED", "ENOENT", "ENOTSOCK"]);
@@ -23,10 +23,10 @@ const deadCodes: ReadonlySet<string | undefined> = new Set(["ECONNREFUSED", "ENO
  * Listens on a new socket until the returned function is called, or the thread ends. Rejects where
  * that is not possible: some file systems have no sockets, or none that can be reached.
  */
-export function listenIn(directory: string, name: string): Promise<() => Promise<void>> {
-  return withTrueTicks(async () => {
+export function listenOnLockSocket(directory: string, name: string): Promise<() => Promise<void>> {
+  return withRealNextTick(async () => {
     const close = await listen(directory, name);
-    return () => withTrueTicks(close);
+    return () => withRealNextTick(close);
   });
 }
 
@@ -48,7 +48,7 @@ async function listen(directory: string, name: string): Promise<() => Promise<vo
     });
     // A process without permission to connect assumes that the holder is alive. Some file systems
     // have no modes.
-    await fs.chmod(join(directory, name), privateFile).catch(() => {});
+    await fs.chmod(join(directory, name), privateFileMode).catch(() => {});
   });
   server.unref();
   const isReachable = await isListening(directory, name).catch(async (error: unknown) => {
@@ -62,7 +62,7 @@ async function listen(directory: string, name: string): Promise<() => Promise<vo
 
 /** Returns false only if it is certain that no process listens on the socket. Rejects on EMFILE. */
 export async function isListening(directory: string, name: string): Promise<boolean> {
-  return withTrueTicks(() => withSocketAddress(directory, name, canConnect));
+  return withRealNextTick(() => withSocketAddress(directory, name, canConnect));
 }
 
 function canConnect(path: string): Promise<boolean> {
@@ -73,7 +73,7 @@ function canConnect(path: string): Promise<boolean> {
     });
     connection.on("error", (error) => {
       if (isOutOfDescriptors(error)) reject(error);
-      else resolve(!deadCodes.has(systemCode(error)));
+      else resolve(!deadCodes.has(systemErrorCode(error)));
     });
   });
 }

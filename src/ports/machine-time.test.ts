@@ -27,7 +27,7 @@ async function checkTime(time: MachineTime): Promise<void> {
   time.sleep(5, () => order.push("never")).cancel();
   await Promise.all([
     done("slept", (resolve) => time.sleep(20, resolve, { keepsAlive: true })),
-    done("turn", time.nextTurn),
+    done("turn", time.onNextTick),
     done("promises", time.afterPromises),
     done("promise", (resolve) => void Promise.resolve().then(resolve)),
   ]);
@@ -41,7 +41,7 @@ async function checkTrueTimers(time: MachineTime): Promise<void> {
   const fake = globalThis.setImmediate;
   const done: string[] = [];
   await new Promise<void>((resolve) => {
-    const result = time.withTrueTimers(() => {
+    const result = time.withRealTimers(() => {
       clearImmediate(setImmediate(() => done.push("never")));
       setImmediate(() => setImmediate(resolve));
       return "result";
@@ -58,7 +58,7 @@ test("withTrueTicks() reinstalls the fake process.nextTick unless the program re
     process.nextTick = trueNextTick;
   });
   const fake = (process.nextTick = trueNextTick.bind(process));
-  const { withTrueTicks } = loadedBefore;
+  const { withRealNextTick: withTrueTicks } = loadedBefore;
   const both = [1, 2].map(() => withTrueTicks(async () => assert.notEqual(process.nextTick, fake)));
   await Promise.all(both);
   assert.equal(process.nextTick, fake);

@@ -13,7 +13,7 @@ import { promisify } from "node:util";
 import { runInNewContext } from "node:vm";
 
 /** A handle for a pending sleep. */
-export interface Sleep {
+export interface SleepHandle {
   /** Cancels the wake-up. Does nothing if it has already happened. */
   cancel(): void;
 }
@@ -31,19 +31,19 @@ const resolved = Promise.resolve();
  * Node's real timer functions link to their promise versions through promisify.custom; fakes do
  * not.
  */
-const areTimersTrue =
+const areTimersReal =
   Reflect.get(setTimeout, promisify.custom) === promises.setTimeout &&
   Reflect.get(setImmediate, promisify.custom) === promises.setImmediate;
 /**
  * The real process.nextTick, or undefined if a fake was installed that does not expose the
  * original.
  */
-const nextTick = trueNextTick(process.nextTick);
-const isDateTrue =
+const nextTick = realNextTick(process.nextTick);
+const isDateReal =
   Function.prototype.toString.call(Date.now) === "function now() { [native code] }";
 
 /** Wall-clock Unix ms. */
-export const wallTime: () => number = isDateTrue
+export const wallTime: () => number = isDateReal
   ? Date.now
   : (runInNewContext("Date.now") as () => number);
 
@@ -53,26 +53,37 @@ export function monotonicTime(): number {
 }
 
 /** Runs `run` in the next tick of the event loop, like setImmediate(). */
-export const nextTurn: (run: Run) => void = areTimersTrue
+export const onNextTick: (run: Run) => void = areTimersReal
   ? setImmediate
   : (run) => void yieldTurn.call(scheduler).then(run);
 
 /** Runs `run` once the microtask queue is empty, normally before any timer or I/O callback. */
 export function afterPromises(run: Run): void {
-  void resolved.then(() => (nextTick === undefined ? nextTurn(run) : nextTick(run)));
+  void resolved.then(() => (nextTick === undefined ? onNextTick(run) : nextTick(run)));
 }
 
 /** Runs `wake` after `ms`, or up to 1 ms earlier. Keeps the process alive only on request. */
-export const sleep: (ms: number, wake: Run, options?: { readonly keepsAlive: boolean }) => Sleep =
-  areTimersTrue ? sleepOnTimeout : sleepOnScheduler;
+export const sleep: (
+  ms: number,
+  wake: Run,
+  options?: { readonly keepsAlive: boolean },
+) => SleepHandle = areTimersReal ? sleepOnTimeout : sleepOnScheduler;
 
-function sleepOnTimeout(ms: number, wake: Run, { keepsAlive } = { keepsAlive: false }): Sleep {
+function sleepOnTimeout(
+  ms: number,
+  wake: Run,
+  { keepsAlive } = { keepsAlive: false },
+): SleepHandle {
   const timeout = setTimeout(wake, ms);
   if (!keepsAlive) timeout.unref();
   return { cancel: () => clearTimeout(timeout) };
 }
 
-function sleepOnScheduler(ms: number, wake: Run, { keepsAlive } = { keepsAlive: false }): Sleep {
+function sleepOnScheduler(
+  ms: number,
+  wake: Run,
+  { keepsAlive } = { keepsAlive: false },
+): SleepHandle {
   const ended = new AbortController();
   const options = { ref: keepsAlive, signal: ended.signal };
   void wait.call(scheduler, ms, options).then(wake, () => undefined);
@@ -84,9 +95,9 @@ function sleepOnScheduler(ms: number, wake: Run, { keepsAlive } = { keepsAlive: 
  * fake. Callbacks that `run` schedules get the same treatment. Other code sees the globals
  * unchanged.
  */
-export function withTrueTimers<T>(run: () => T): T {
+export function withRealTimers<T>(run: () => T): T {
   const { setImmediate: found, clearImmediate } = globalThis;
-  if (found === setImmediate && areTimersTrue) return run();
+  if (found === setImmediate && areTimersReal) return run();
   Object.assign(globalThis, { setImmediate: plan, clearImmediate: forget });
   try {
     return run();
@@ -96,7 +107,8 @@ export function withTrueTimers<T>(run: () => T): T {
 }
 
 /**
- * The number of withTrueTicks() calls in progress. `standIn` remembers the fake that they replaced.
+ * The number of withRealNextTick() calls in progress. `standIn` remembers the fake that they
+ * replaced.
  */
 let tickingCount = 0;
 let standIn: Readonly<Record<"tick" | "fake", typeof process.nextTick>> | undefined;
@@ -105,7 +117,7 @@ let standIn: Readonly<Record<"tick" | "fake", typeof process.nextTick>> | undefi
  * Runs `run` with the real process.nextTick, which Node's sockets depend on. By default, Sinon
  * fakes that function even for Node's own code.
  */
-export async function withTrueTicks<T>(run: () => Promise<T>): Promise<T> {
+export async function withRealNextTick<T>(run: () => Promise<T>): Promise<T> {
   if (tickingCount++ === 0 && nextTick !== undefined) {
     standIn = { tick: nextTick.bind(process), fake: process.nextTick };
     if (standIn.fake !== nextTick) process.nextTick = standIn.tick;
@@ -119,7 +131,7 @@ export async function withTrueTicks<T>(run: () => Promise<T>): Promise<T> {
   }
 }
 
-function trueNextTick(found: typeof process.nextTick): typeof process.nextTick | undefined {
+function realNextTick(found: typeof process.nextTick): typeof process.nextTick | undefined {
   const clock: unknown = Reflect.get(found, "clock");
   if (typeof clock !== "object" || clock === null) return found;
   const original: unknown = Reflect.get(clock, "_nextTick");
@@ -132,8 +144,8 @@ interface Planned {
 
 function plan(run: Run): Planned {
   const planned: Planned = { run };
-  nextTurn(() => {
-    if (planned.run !== undefined) withTrueTimers(planned.run);
+  onNextTick(() => {
+    if (planned.run !== undefined) withRealTimers(planned.run);
   });
   return planned;
 }

@@ -24,14 +24,14 @@ export interface Channel {
   close(): void;
 }
 
-export interface Listening {
+export interface NetworkListener {
   /** Stops accepting channels. Existing channels stay open. */
   close(): void;
 }
 
 export interface Network {
   /** Listens at `address`, replacing any socket that an exited process left there. */
-  listen(address: string, accept: (channel: Channel) => void): Promise<Listening>;
+  listen(address: string, accept: (channel: Channel) => void): Promise<NetworkListener>;
   /** Opens a channel. Rejects if no process listens at `address`. */
   connect(address: string): Promise<Channel>;
 }

@@ -1,7 +1,7 @@
 /** Explains permission errors by naming the file's owner and suggesting a fix. */
 import { stat } from "node:fs/promises";
 import { dirname, resolve } from "node:path";
-import { systemCode } from "../base/any-realm.ts";
+import { systemErrorCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 
 /**
@@ -11,7 +11,7 @@ export async function noAccessError(
   thrown: unknown,
   directory: string,
 ): Promise<CronosError | undefined> {
-  const code = systemCode(thrown);
+  const code = systemErrorCode(thrown);
   const own = process.getuid?.();
   if ((code !== "EACCES" && code !== "EPERM") || own === undefined) return undefined;
   const { path = directory } = thrown as { readonly path?: string };

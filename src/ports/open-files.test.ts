@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
 import { test } from "node:test";
-import { privateDirectory, removeDirectory } from "./real-directories.ts";
+import { createPrivateTempDirectory, removeDirectory } from "./real-directories.ts";
 
 const program = `
   import fs from "node:fs";
@@ -23,7 +23,7 @@ const program = `
   console.log("at once: leaked", count() - before, ...codes);`;
 
 test("open() at the limit of open files names the remedy and leaks nothing", (t) => {
-  const cwd = privateDirectory();
+  const cwd = createPrivateTempDirectory();
   t.after(() => removeDirectory(cwd));
   const module = new URL("../../lib/index.js", import.meta.url).href;
   const node = [process.execPath, "--input-type=module", "-e", program, module];

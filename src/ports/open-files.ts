@@ -1,6 +1,6 @@
 /** Detects and explains failures that are caused by the limit on open file descriptors. */
 import { closeSync, openSync } from "node:fs";
-import { isError, systemCode } from "../base/any-realm.ts";
+import { isError, systemErrorCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 
 const advice: Readonly<Record<string, string>> = {
@@ -11,7 +11,7 @@ const advice: Readonly<Record<string, string>> = {
 };
 
 export function isOutOfDescriptors(thrown: unknown): boolean {
-  return Object.hasOwn(advice, systemCode(thrown) ?? "");
+  return Object.hasOwn(advice, systemErrorCode(thrown) ?? "");
 }
 
 /**
@@ -20,7 +20,7 @@ export function isOutOfDescriptors(thrown: unknown): boolean {
  */
 export function openFilesError(thrown: unknown, attempt: string): CronosError | undefined {
   if (!isError(thrown)) return undefined;
-  const state = advice[systemCode(thrown) ?? ""];
+  const state = advice[systemErrorCode(thrown) ?? ""];
   if (state === undefined) return openFilesError(thrown.cause, attempt);
   return new CronosError("OVERLOADED", `${attempt}: ${state}`, { cause: thrown });
 }

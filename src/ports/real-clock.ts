@@ -17,8 +17,8 @@
 import { wallTimeMs } from "../base/ids.ts";
 import type { WallTimeMs } from "../base/ids.ts";
 import type { Clock, Timer } from "./clock.ts";
-import { afterPromises, monotonicTime, nextTurn, sleep, wallTime } from "./machine-time.ts";
-import type { Sleep } from "./machine-time.ts";
+import { afterPromises, monotonicTime, onNextTick, sleep, wallTime } from "./machine-time.ts";
+import type { SleepHandle } from "./machine-time.ts";
 import { TimerQueue } from "./timer-queue.ts";
 import { untraced } from "./tracing.ts";
 
@@ -37,7 +37,7 @@ const sleepMsLimit = 0x7fffffff;
 export class RealClock implements Clock {
   readonly #wallTime: () => number;
   readonly #waiting = new TimerQueue();
-  #sleep: (Sleep & { readonly wakeAt: number }) | undefined;
+  #sleep: (SleepHandle & { readonly wakeAt: number }) | undefined;
 
   /** Tests can pass `machineTime` to control the wall clock. */
   constructor(machineTime = wallTime) {
@@ -59,11 +59,11 @@ export class RealClock implements Clock {
   }
 
   onSetBack(notice: () => void): Timer {
-    return new SetBackWatch(this.#wallTime, notice);
+    return new BackwardJumpWatcher(this.#wallTime, notice);
   }
 
   soon(run: () => void): void {
-    nextTurn(untraced(run));
+    onNextTick(untraced(run));
   }
 
   afterPromises(run: () => void): void {
@@ -93,7 +93,7 @@ export class RealClock implements Clock {
     if (due <= now) {
       // This keeps the process alive, but only for one tick.
       let isCancelled = false;
-      nextTurn(() => {
+      onNextTick(() => {
         if (!isCancelled) wake();
       });
       this.#sleep = { wakeAt: due, cancel: () => (isCancelled = true) };
@@ -134,7 +134,7 @@ export class RealClock implements Clock {
 class DelayTimer implements Timer {
   readonly #due: number;
   readonly #fire: () => void;
-  #sleep: Sleep;
+  #sleep: SleepHandle;
 
   constructor(due: number, fire: () => void) {
     this.#due = due;
@@ -146,7 +146,7 @@ class DelayTimer implements Timer {
     this.#sleep.cancel();
   }
 
-  #arm(): Sleep {
+  #arm(): SleepHandle {
     const delayMs = Math.min(Math.ceil(this.#due - monotonicTime()), sleepMsLimit);
     return sleep(Math.max(delayMs, 0), () => this.#wake());
   }
@@ -164,13 +164,13 @@ class KeptAlive implements Timer {
     this.#sleep.cancel();
   }
 
-  #arm(): Sleep {
+  #arm(): SleepHandle {
     return sleep(sleepMsLimit, () => (this.#sleep = this.#arm()), { keepsAlive: true });
   }
 }
 
 /** Detects backward jumps of the wall clock by comparing it with monotonic time. */
-class SetBackWatch implements Timer {
+class BackwardJumpWatcher implements Timer {
   readonly #wallTime: () => number;
   readonly #notice: () => void;
   /** The largest value of wall time minus monotonic time since the last backward jump. */
@@ -187,7 +187,7 @@ class SetBackWatch implements Timer {
     this.#sleep.cancel();
   }
 
-  #arm(): Sleep {
+  #arm(): SleepHandle {
     return sleep(compareIntervalMs, () => {
       this.#sleep = this.#arm();
       this.#compare();

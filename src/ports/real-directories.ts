@@ -2,7 +2,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { systemCode } from "../base/any-realm.ts";
+import { systemErrorCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import { currentPlatform } from "./platform.ts";
 
@@ -13,13 +13,13 @@ const TEMPORARY_BYTES_MAX = 64;
  * Creates a temporary directory that only this user can enter, with a path short enough for
  * sockets.
  */
-export function privateDirectory(parents = temporaryPlaces()): string {
+export function createPrivateTempDirectory(parents = tempDirectoryCandidates()): string {
   const failures: string[] = [];
   for (const parent of new Set(parents)) {
     try {
       return mkdtempSync(join(parent, "cronosdb-"));
     } catch (error) {
-      failures.push(`${parent} (${systemCode(error)})`);
+      failures.push(`${parent} (${systemErrorCode(error)})`);
     }
   }
   throw new CronosError(
@@ -31,7 +31,7 @@ export function privateDirectory(parents = temporaryPlaces()): string {
 }
 
 /** Containers with a read-only root file system still have a writable /dev/shm. */
-function temporaryPlaces(): string[] {
+function tempDirectoryCandidates(): string[] {
   if (currentPlatform().hasNamedPipes) return [tmpdir()];
   const places = [tmpdir(), "/tmp", "/dev/shm"];
   return places.filter((place) => Buffer.byteLength(place) <= TEMPORARY_BYTES_MAX);

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { isCronosError } from "../base/errors.ts";
-import { listenIn } from "./lock-socket.ts";
+import { listenOnLockSocket } from "./lock-socket.ts";
 import { lockDirectory } from "./real-disk-lock.ts";
 
 test("lockDirectory() has one holder at a time, however many take over", async (t) => {
@@ -15,7 +15,8 @@ test("lockDirectory() has one holder at a time, however many take over", async (
   const contend = async (): Promise<void> => {
     for (let round = 0; round < 40; round++) {
       let die = async (): Promise<void> => {};
-      const listen: typeof listenIn = async (...where) => (die = await listenIn(...where));
+      const listen: typeof listenOnLockSocket = async (...where) =>
+        (die = await listenOnLockSocket(...where));
       try {
         await lockDirectory(directory, { listen });
       } catch (error) {

@@ -19,27 +19,27 @@
 import { createHash, randomUUID } from "node:crypto";
 import * as fs from "node:fs/promises";
 import { join, resolve } from "node:path";
-import { isError, systemCode } from "../base/any-realm.ts";
+import { isError, systemErrorCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
 import {
-  ownLockText,
+  lockTextForThisProcess,
   parseLockHolder,
-  readIfThere,
-  refuseIfAlive,
+  readFileIfExists,
+  throwIfHolderAlive,
   shortLockText,
 } from "./lock-holder.ts";
-import { listenIn } from "./lock-socket.ts";
+import { listenOnLockSocket } from "./lock-socket.ts";
 import { isOutOfDescriptors } from "./open-files.ts";
-import { privateFile } from "./real-disk-modes.ts";
+import { privateFileMode } from "./real-disk-modes.ts";
 
 export interface LockOptions {
   /** Called when the holder can be recognized only by its process id. */
   readonly warn?: ((message: string) => void) | undefined;
-  readonly listen?: typeof listenIn;
+  readonly listen?: typeof listenOnLockSocket;
 }
 
 /** The properties that identify the holder of a lock. */
-interface Sign {
+interface HolderIdentity {
   readonly text: string;
   /** The reason why the socket could not be created, if it is missing. */
   readonly missing?: string;
@@ -55,19 +55,19 @@ const attemptsMax = 10;
 /** Takes the lock of `directory`; see Disk.lockDirectory. */
 export async function lockDirectory(
   directory: string,
-  { warn, listen = listenIn }: LockOptions = {},
+  { warn, listen = listenOnLockSocket }: LockOptions = {},
 ): Promise<() => Promise<void>> {
   // The program may change its working directory before it releases the lock.
   const path = join(resolve(directory), "LOCK");
   // Check before writing anything, so that a live holder is reported even on a read-only or full
   // disk.
   let stale = await staleLock(directory, path);
-  const sign = await signIn(resolve(directory), listen);
+  const sign = await createHolderIdentity(resolve(directory), listen);
   try {
     for (let attempt = 0; attempt < attemptsMax; attempt++) {
       const isOurs =
         stale === undefined
-          ? await createWhole(path, sign.text)
+          ? await createAtomically(path, sign.text)
           : await takeOver(directory, { path, stale, text: sign.text });
       if (isOurs) {
         if (sign.missing !== undefined) warn?.(warningOf(directory, sign.missing));
@@ -87,17 +87,20 @@ export async function lockDirectory(
   }
 }
 
-async function signIn(directory: string, listen: typeof listenIn): Promise<Sign> {
+async function createHolderIdentity(
+  directory: string,
+  listen: typeof listenOnLockSocket,
+): Promise<HolderIdentity> {
   const none = async (): Promise<void> => {};
   const socket = `LOCK.${randomUUID().slice(0, 8)}`;
-  const text = await ownLockText(socket);
+  const text = await lockTextForThisProcess(socket);
   try {
     return { text, end: await listen(directory, socket) };
   } catch (error) {
     // Running out of file descriptors is temporary, so do not fall back to a lock without a socket.
     if (isOutOfDescriptors(error)) throw error;
     const missing = isError(error) ? error.message : String(error);
-    return { text: await ownLockText(undefined), missing, end: none };
+    return { text: await lockTextForThisProcess(undefined), missing, end: none };
   }
 }
 
@@ -113,20 +116,20 @@ function warningOf(directory: string, reason: string): string {
  * alive.
  */
 async function staleLock(directory: string, path: string): Promise<string | undefined> {
-  const found = await readIfThere(path);
-  if (found !== undefined) await refuseIfAlive(directory, found);
+  const found = await readFileIfExists(path);
+  if (found !== undefined) await throwIfHolderAlive(directory, found);
   return found;
 }
 
 /** Atomically creates the file with its contents. Returns false if the file already exists. */
-async function createWhole(path: string, text: string): Promise<boolean> {
+async function createAtomically(path: string, text: string): Promise<boolean> {
   const draft = `${path}.${randomUUID()}`;
   try {
-    await fs.writeFile(draft, text, { flag: "wx", mode: privateFile });
+    await fs.writeFile(draft, text, { flag: "wx", mode: privateFileMode });
     await fs.link(draft, path);
     return true;
   } catch (error) {
-    const code = systemCode(error);
+    const code = systemErrorCode(error);
     if (code === "EEXIST") return false;
     if (code !== "ENOSPC" && code !== "EDQUOT") throw error;
     return await createLink(path, shortLockText(text));
@@ -140,7 +143,7 @@ async function createLink(path: string, text: string): Promise<boolean> {
     await fs.symlink(text, path);
     return true;
   } catch (error) {
-    if (systemCode(error) === "EEXIST") return false;
+    if (systemErrorCode(error) === "EEXIST") return false;
     throw error;
   }
 }
@@ -154,8 +157,8 @@ async function takeOver(
   const claims: string[] = [];
   for (let last = stale; dead.length <= attemptsMax; dead.push(last)) {
     const claim = `${path}.after-${hashOf(last)}`;
-    if (await createWhole(claim, text)) {
-      if ((await readIfThere(path)) !== stale) {
+    if (await createAtomically(claim, text)) {
+      if ((await readFileIfExists(path)) !== stale) {
         await fs.unlink(claim);
         return false;
       }
@@ -163,9 +166,9 @@ async function takeOver(
       await removeRemains(resolve(directory), { dead, claims });
       return true;
     }
-    const successor = await readIfThere(claim);
+    const successor = await readFileIfExists(claim);
     if (successor === undefined) return false;
-    await refuseIfAlive(directory, successor);
+    await throwIfHolderAlive(directory, successor);
     claims.push(claim);
     last = successor;
   }
@@ -181,9 +184,9 @@ async function removeRemains(
   for (const path of paths) await fs.rm(path, { force: true });
 }
 
-async function release(path: string, { text, end }: Sign): Promise<void> {
+async function release(path: string, { text, end }: HolderIdentity): Promise<void> {
   try {
-    const found = await readIfThere(path);
+    const found = await readFileIfExists(path);
     if (found === text || found === shortLockText(text)) await fs.unlink(path);
   } finally {
     // Closing the socket makes the lock stale even if the file could not be removed, as on EMFILE.

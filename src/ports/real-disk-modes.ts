@@ -1,15 +1,15 @@
 /** File permissions: only the account that creates a file may use it, whatever its umask. */
 import { chmod, lstat } from "node:fs/promises";
-import { systemCode } from "../base/any-realm.ts";
+import { systemErrorCode } from "../base/any-realm.ts";
 import { currentPlatform } from "./platform.ts";
 
-export const privateFile = 0o600;
-export const privateDirectory = 0o700;
+export const privateFileMode = 0o600;
+export const privateDirectoryMode = 0o700;
 /** The permission bits of accounts that are neither owner nor group. */
 const others = 0o007;
 
 /** Removes the "other" permission bits, like chmod o-rwx. Returns whether the mode changed. */
-export async function takeFromOthers(path: string): Promise<boolean> {
+export async function revokeWorldAccess(path: string): Promise<boolean> {
   if (!currentPlatform().hasFileModes) return false;
   try {
     const found = await lstat(path);
@@ -17,7 +17,7 @@ export async function takeFromOthers(path: string): Promise<boolean> {
     await chmod(path, found.mode & 0o7777 & ~others);
     return true;
   } catch (error) {
-    if (systemCode(error) !== "ENOENT") throw error;
+    if (systemErrorCode(error) !== "ENOENT") throw error;
     return false;
   }
 }

@@ -7,14 +7,14 @@
  */
 import * as fs from "node:fs";
 import * as paths from "node:path";
-import { systemCode } from "../base/any-realm.ts";
+import { systemErrorCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import { DirectWrites } from "./direct-writes.ts";
+import { DirectWritePolicy } from "./direct-writes.ts";
 import type { Disk, DiskFile, FileReader, FileWriter, OpenOptions, WriteHint } from "./disk.ts";
 import { monotonicTime } from "./machine-time.ts";
 import { currentPlatform } from "./platform.ts";
 import { lockDirectory } from "./real-disk-lock.ts";
-import { privateDirectory, privateFile, takeFromOthers } from "./real-disk-modes.ts";
+import { privateDirectoryMode, privateFileMode, revokeWorldAccess } from "./real-disk-modes.ts";
 
 /** The maximum number of buffers in one writev call (IOV_MAX on Linux and macOS). */
 const chunksPerCallMax = 1024;
@@ -30,7 +30,7 @@ export class RealDisk implements Disk {
 
   openWriter(path: string): FileWriter {
     const flags = fs.constants.O_RDWR | fs.constants.O_CREAT;
-    const descriptor = fs.openSync(path, flags, privateFile);
+    const descriptor = fs.openSync(path, flags, privateFileMode);
     let isClosed = false;
     return {
       read: (into, position) => readAllNow(descriptor, into, position),
@@ -52,7 +52,7 @@ export class RealDisk implements Disk {
     if (options.mode === "write") flags = fs.constants.O_RDWR | fs.constants.O_CREAT;
     const hasFlag = durableWrites && currentPlatform().hasDurableWrites;
     if (hasFlag) flags |= fs.constants.O_DSYNC;
-    const descriptor = await run<number>((done) => fs.open(path, flags, privateFile, done));
+    const descriptor = await run<number>((done) => fs.open(path, flags, privateFileMode, done));
     return new RealFile(path, { descriptor, durableWrites, hasFlag });
   }
 
@@ -76,7 +76,7 @@ export class RealDisk implements Disk {
       (error: unknown) => {
         // EACCES means that a parent directory is inaccessible, so it is unknown whether the path
         // exists.
-        if (systemCode(error) === "EACCES") throw error;
+        if (systemErrorCode(error) === "EACCES") throw error;
         return false;
       },
     );
@@ -116,7 +116,7 @@ export class RealDisk implements Disk {
   }
 
   takeFromOthers(path: string): Promise<boolean> {
-    return takeFromOthers(path);
+    return revokeWorldAccess(path);
   }
 
   async lockDirectory(
@@ -134,7 +134,7 @@ class RealFile implements DiskFile {
   /**
    * The policy for writing on the event loop. It is set only if the file was opened with O_DSYNC.
    */
-  readonly #direct: DirectWrites | undefined;
+  readonly #direct: DirectWritePolicy | undefined;
   #inFlight = 0;
   #closing: Promise<void> | undefined;
   #onIdle: (() => void) | undefined;
@@ -147,7 +147,7 @@ class RealFile implements DiskFile {
     this.path = path;
     this.#descriptor = options.descriptor;
     this.#syncEachWrite = options.durableWrites && !options.hasFlag;
-    this.#direct = options.hasFlag ? new DirectWrites() : undefined;
+    this.#direct = options.hasFlag ? new DirectWritePolicy() : undefined;
   }
 
   async write(chunks: readonly Uint8Array[], position: number, hint?: WriteHint): Promise<void> {
@@ -165,7 +165,7 @@ class RealFile implements DiskFile {
   }
 
   async #writeDurably(
-    direct: DirectWrites,
+    direct: DirectWritePolicy,
     chunks: readonly Uint8Array[],
     position: number,
   ): Promise<void> {
@@ -252,7 +252,7 @@ class RealFile implements DiskFile {
  * An account that may write to a directory may not be allowed to read it, and then cannot sync it.
  */
 function throwUnlessUnreadable(error: unknown): void {
-  const code = systemCode(error);
+  const code = systemErrorCode(error);
   if (code !== "EACCES" && code !== "EPERM") throw error;
 }
 
@@ -364,7 +364,7 @@ async function makeMissing(path: string): Promise<string | undefined> {
   if (missing.length === 0) await mkdir(path, { recursive: true });
   for (const each of missing) {
     try {
-      await mkdir(each, privateDirectory);
+      await mkdir(each, privateDirectoryMode);
     } catch (error) {
       const isMade = await stat(each).then(
         (found) => found.isDirectory(),

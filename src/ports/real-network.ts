@@ -3,10 +3,10 @@ import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import type { Socket } from "node:net";
 import { removeSocket, socketAddress } from "./local-socket.ts";
-import type { Channel, Listening, Network } from "./network.ts";
+import type { Channel, NetworkListener, Network } from "./network.ts";
 
 export class RealNetwork implements Network {
-  async listen(address: string, accept: (channel: Channel) => void): Promise<Listening> {
+  async listen(address: string, accept: (channel: Channel) => void): Promise<NetworkListener> {
     await removeSocket(address);
     const server = createServer((socket) => accept(channelOf(socket)));
     await once(server.listen(socketAddress(address)), "listening");

@@ -16,9 +16,9 @@
 import { assert } from "../base/assert.ts";
 import { wallTimeMs } from "../base/ids.ts";
 import type { WallTimeMs } from "../base/ids.ts";
-import { AwaitedWork, passRound } from "./awaited-work.ts";
+import { PendingWorkTracker, waitSeveralTicks } from "./awaited-work.ts";
 import type { Clock, Timer } from "./clock.ts";
-import { afterPromises, nextTurn } from "./machine-time.ts";
+import { afterPromises, onNextTick } from "./machine-time.ts";
 import { TimerQueue } from "./timer-queue.ts";
 
 /** If this many timers fire at one instant, they are assumed to be re-arming themselves forever. */
@@ -28,7 +28,7 @@ export class SimulatedClock implements Clock {
   readonly #wallTimers = new TimerQueue();
   readonly #delayTimers = new TimerQueue();
   readonly #watches = new Set<() => void>();
-  readonly #work = new AwaitedWork();
+  readonly #work = new PendingWorkTracker();
   #monotonic = 0;
   #wallOffset: number;
   #dueRunPlanned = false;
@@ -62,7 +62,7 @@ export class SimulatedClock implements Clock {
   }
 
   soon(run: () => void): void {
-    nextTurn(() => {
+    onNextTick(() => {
       this.#work.step();
       run();
     });
@@ -134,7 +134,7 @@ export class SimulatedClock implements Clock {
   step(ms: number): void {
     assert(Number.isSafeInteger(ms), "Step of the wall clock must be a whole number of ms");
     this.#wallOffset += ms;
-    if (ms < 0) nextTurn(() => this.#watches.forEach((watch) => watch()));
+    if (ms < 0) onNextTick(() => this.#watches.forEach((watch) => watch()));
     this.#planDueRun();
   }
 
@@ -156,7 +156,7 @@ export class SimulatedClock implements Clock {
   }
 
   #settle(patienceMs: number): Promise<void> {
-    return patienceMs > 0 ? this.#work.idle(patienceMs) : passRound();
+    return patienceMs > 0 ? this.#work.idle(patienceMs) : waitSeveralTicks();
   }
 
   /** Monotonic time at which the next timer of either kind is due. */
@@ -181,7 +181,7 @@ export class SimulatedClock implements Clock {
     const due = this.#nextDue();
     if (due === undefined || due > this.#monotonic) return;
     this.#dueRunPlanned = true;
-    nextTurn(() => {
+    onNextTick(() => {
       this.#dueRunPlanned = false;
       try {
         this.#fireDue();

@@ -22,7 +22,7 @@
  */
 import { assert } from "../base/assert.ts";
 import { CronosError } from "../base/errors.ts";
-import { pushTo } from "../base/maps.ts";
+import { pushToMapList } from "../base/maps.ts";
 import type { Disk, DiskFile, FileReader, FileWriter, OpenOptions } from "./disk.ts";
 import type { Random } from "./random.ts";
 import { SimulatedFileData } from "./simulated-file-data.ts";
@@ -57,7 +57,7 @@ interface Contents {
 /**
  * The maximum number of microtasks that an operation takes. The delay lets crashes interrupt it.
  */
-const operationTurnsMax = 3;
+const operationMicrotasksMax = 3;
 
 export class SimulatedDisk implements Disk {
   readonly #random: Random;
@@ -123,12 +123,12 @@ export class SimulatedDisk implements Disk {
    * failure.
    */
   failNext(operation: DiskOperation, code: string): void {
-    pushTo(this.#failures, operation, code);
+    pushToMapList(this.#failures, operation, code);
   }
 
   /** Silently flips one bit in both the visible and the durable contents of a file. */
   flipBit(path: string, offset: number, bit: number): void {
-    const data = this.#names.get(normal(path));
+    const data = this.#names.get(normalizePath(path));
     assert(data !== undefined, `No file ${path} to flip a bit in`);
     data.flipBit(offset, bit);
   }
@@ -149,7 +149,7 @@ export class SimulatedDisk implements Disk {
 
   openReader(path: string): FileReader {
     this.#enterReadNow("open", path);
-    const data = this.#names.get(normal(path));
+    const data = this.#names.get(normalizePath(path));
     if (data === undefined) throw systemError("ENOENT", "open", path);
     return {
       read: (into, position) => {
@@ -191,14 +191,14 @@ export class SimulatedDisk implements Disk {
 
   async makeDirectory(path: string): Promise<void> {
     await this.enter(undefined, path);
-    for (let name = normal(path); !this.#directories.has(name); name = parentOf(name)) {
+    for (let name = normalizePath(path); !this.#directories.has(name); name = parentOf(name)) {
       this.#directories.add(name);
     }
   }
 
   async list(path: string): Promise<string[]> {
     await this.enter("list", path);
-    const directory = normal(path);
+    const directory = normalizePath(path);
     this.#requireDirectory(directory, "list", path);
     const children = [...this.#names.keys(), ...this.#directories].filter(
       (name) => name !== directory && parentOf(name) === directory,
@@ -208,19 +208,19 @@ export class SimulatedDisk implements Disk {
 
   async exists(path: string): Promise<boolean> {
     await this.enter(undefined, path);
-    return this.#names.has(normal(path)) || this.#directories.has(normal(path));
+    return this.#names.has(normalizePath(path)) || this.#directories.has(normalizePath(path));
   }
 
   async remove(path: string): Promise<void> {
-    const name = normal(path);
+    const name = normalizePath(path);
     await this.enter("remove", path);
     if (!this.#names.delete(name)) throw systemError("ENOENT", "remove", path);
     this.#nameChanges.push({ added: undefined, removed: name });
   }
 
   async rename(from: string, to: string): Promise<void> {
-    const name = normal(from);
-    const newName = normal(to);
+    const name = normalizePath(from);
+    const newName = normalizePath(to);
     await this.enter("rename", from);
     const data = this.#names.get(name);
     if (data === undefined) throw systemError("ENOENT", "rename", from);
@@ -232,7 +232,7 @@ export class SimulatedDisk implements Disk {
   }
 
   async syncDirectory(path: string): Promise<void> {
-    const directory = normal(path);
+    const directory = normalizePath(path);
     await this.enter("syncDirectory", path);
     this.#requireDirectory(directory, "syncDirectory", path);
     const left: NameChange[] = [];
@@ -272,7 +272,7 @@ export class SimulatedDisk implements Disk {
   }
 
   async lockDirectory(path: string): Promise<() => Promise<void>> {
-    const directory = normal(path);
+    const directory = normalizePath(path);
     await this.enter(undefined, path);
     this.#requireDirectory(directory, "lockDirectory", path);
     if (this.#locks.has(directory)) {
@@ -326,7 +326,7 @@ export class SimulatedDisk implements Disk {
   }
 
   async passTurns(): Promise<void> {
-    for (let turns = 1 + this.#random.below(operationTurnsMax); turns > 0; turns--) {
+    for (let turns = 1 + this.#random.below(operationMicrotasksMax); turns > 0; turns--) {
       await Promise.resolve();
     }
   }
@@ -337,7 +337,7 @@ export class SimulatedDisk implements Disk {
 
   /** Returns the file's data. In "write" mode, a missing file is created. */
   #dataOf(path: string, mode: OpenOptions["mode"]): SimulatedFileData {
-    const name = normal(path);
+    const name = normalizePath(path);
     const known = this.#names.get(name);
     if (known !== undefined) return known;
     if (mode === "read") throw systemError("ENOENT", "open", path);
@@ -469,7 +469,7 @@ function isChange(operation: DiskOperation): boolean {
 }
 
 /** Normalizes a path by removing repeated slashes, a trailing slash and "." components. */
-function normal(path: string): string {
+function normalizePath(path: string): string {
   const parts = path.split("/").filter((part) => part !== "" && part !== ".");
   return (path.startsWith("/") ? "/" : "") + parts.join("/");
 }

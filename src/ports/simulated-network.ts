@@ -3,7 +3,7 @@
  * random prefix of the bytes in flight arrives.
  */
 import type { Clock } from "./clock.ts";
-import type { Channel, ChannelReader, Listening, Network } from "./network.ts";
+import type { Channel, ChannelReader, NetworkListener, Network } from "./network.ts";
 import type { Random } from "./random.ts";
 
 /** One simulated process's view of the network. */
@@ -14,7 +14,7 @@ export interface SimulatedHost extends Network {
   die(): void;
 }
 
-interface Wires {
+interface SimulatedNetworkParts {
   readonly clock: Clock;
   readonly random: Random;
   /** The maximum delivery delay. With 0, bytes arrive in the next tick of the event loop. */
@@ -22,16 +22,16 @@ interface Wires {
 }
 
 export class SimulatedNetwork {
-  readonly #wires: Wires;
-  readonly #listeners = new Map<string, (end: End) => void>();
+  readonly #wires: SimulatedNetworkParts;
+  readonly #listeners = new Map<string, (end: Endpoint) => void>();
 
-  constructor(wires: Wires) {
+  constructor(wires: SimulatedNetworkParts) {
     this.#wires = wires;
   }
 
   host(): SimulatedHost {
-    const ends = new Set<End>();
-    const listenings: Listening[] = [];
+    const ends = new Set<Endpoint>();
+    const listenings: NetworkListener[] = [];
     let isDead = false;
     const cut = (): void => {
       for (const end of ends) end.close();
@@ -45,7 +45,7 @@ export class SimulatedNetwork {
         cut();
       },
       listen: async (address, accept) => {
-        const take = (end: End): void => {
+        const take = (end: Endpoint): void => {
           ends.add(end);
           accept(end);
         };
@@ -59,8 +59,8 @@ export class SimulatedNetwork {
       connect: async (address) => {
         const take = this.#listeners.get(address);
         if (take === undefined || isDead) throw new Error(`Nobody listens at ${address}`);
-        const own = new End(this.#wires);
-        const other = new End(this.#wires);
+        const own = new Endpoint(this.#wires);
+        const other = new Endpoint(this.#wires);
         own.other = other;
         other.other = own;
         ends.add(own);
@@ -71,16 +71,16 @@ export class SimulatedNetwork {
   }
 }
 
-class End implements Channel {
-  other: End | undefined;
-  readonly #wires: Wires;
+class Endpoint implements Channel {
+  other: Endpoint | undefined;
+  readonly #wires: SimulatedNetworkParts;
   /** The chunks in flight to this endpoint. An undefined entry marks the close of the channel. */
   readonly #coming: (Buffer | undefined)[] = [];
   #reader: ChannelReader | undefined;
   #isPlanned = false;
   #isClosed = false;
 
-  constructor(wires: Wires) {
+  constructor(wires: SimulatedNetworkParts) {
     this.#wires = wires;
   }
 

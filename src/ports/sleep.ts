@@ -7,7 +7,7 @@ export function sleep(clock: Pick<Clock, "after">, delayMs: number): Promise<voi
 }
 
 /** Resolves with the result of `work`, or with undefined after `ms`. The work is not cancelled. */
-export async function within<T>(
+export async function awaitWithTimeout<T>(
   clock: Clock,
   ms: number,
   work: Promise<T>,

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedClock } from "./simulated-clock.ts";
-import { StillClock } from "./still-clock.ts";
+import { TimerlessClock } from "./still-clock.ts";
 
-test("StillClock returns the time but never fires timers", async () => {
+test("TimerlessClock returns the time but never fires timers", async () => {
   const clock = new SimulatedClock();
-  const still = new StillClock(clock);
+  const still = new TimerlessClock(clock);
   const work: Pick<SimulatedClock, "after" | "at"> = still;
   const woken: string[] = [];
   work.after(1, () => woken.push("after"));

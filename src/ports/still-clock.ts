@@ -7,7 +7,7 @@ import type { Clock, Timer } from "./clock.ts";
 
 const never: Timer = { cancel: () => {} };
 
-export class StillClock implements Clock {
+export class TimerlessClock implements Clock {
   readonly #clock: Clock;
 
   constructor(clock: Clock) {

@@ -4,7 +4,7 @@ import { createTraceState, defaultTextMapGetter, ROOT_CONTEXT, trace } from "@op
 import { W3CTraceContextPropagator } from "@opentelemetry/core";
 import fc from "fast-check";
 import { caller } from "../../test/support/recorded-spans.ts";
-import { readTrace, traceFields } from "./trace-context.ts";
+import { parseTraceContext, traceFields } from "./trace-context.ts";
 
 const digits = (length: number) =>
   fc.oneof(
@@ -23,12 +23,12 @@ const traceparents = fc
   )
   .map((parts) => `${parts.slice(0, 4).join("-")}${parts[4]}`.trim());
 
-test("readTrace() reads a traceparent as the SDK does", () => {
+test("parseTraceContext() reads a traceparent as the SDK does", () => {
   const propagator = new W3CTraceContextPropagator();
   fc.assert(
     fc.property(traceparents, (traceparent) => {
       const read = propagator.extract(ROOT_CONTEXT, { traceparent }, defaultTextMapGetter);
-      assert.deepEqual(readTrace({ traceparent }), trace.getSpanContext(read));
+      assert.deepEqual(parseTraceContext({ traceparent }), trace.getSpanContext(read));
     }),
     { numRuns: 500 },
   );
@@ -36,15 +36,16 @@ test("readTrace() reads a traceparent as the SDK does", () => {
 
 test("traceFields() writes what was read", () => {
   const { traceparent, tracestate } = caller;
-  const read = readTrace(caller) ?? assert.fail("Not read");
+  const read = parseTraceContext(caller) ?? assert.fail("Not read");
   assert.deepEqual(traceFields(read), { traceparent, tracestate });
 });
 
 test("traceFields() writes only what a header can hold, whatever the state is", () => {
-  const read = readTrace(caller) ?? assert.fail("Not read");
+  const read = parseTraceContext(caller) ?? assert.fail("Not read");
   fc.assert(
     fc.property(fc.string({ unit: "binary", size: "+1" }), (text) => {
-      const sent = readTrace({ ...caller, tracestate: `a=b,c=${text}` }) ?? assert.fail("Not read");
+      const sent =
+        parseTraceContext({ ...caller, tracestate: `a=b,c=${text}` }) ?? assert.fail("Not read");
       const set = { ...read, traceState: createTraceState().set("a", text) };
       for (const each of [sent, set]) {
         assert.match(traceFields(each).tracestate ?? "", /^[ -~]{0,512}$/);

@@ -25,7 +25,7 @@ export interface TraceFields {
 }
 
 /** Headers or metadata that may contain trace context fields. */
-export interface Carrier {
+export interface TraceCarrier {
   readonly traceparent?: unknown;
   readonly tracestate?: unknown;
 }
@@ -46,7 +46,10 @@ export function isTraceField(name: string): boolean {
 }
 
 /** Parses the trace context. Returns undefined if it is missing or invalid. */
-export function readTrace({ traceparent, tracestate }: Carrier): SpanContext | undefined {
+export function parseTraceContext({
+  traceparent,
+  tracestate,
+}: TraceCarrier): SpanContext | undefined {
   const found = typeof traceparent === "string" ? traceparentForm.exec(traceparent) : null;
   if (found === null) return undefined;
   const [, version, traceId = "", spanId = "", flags = "", more] = found;
@@ -77,30 +80,30 @@ export function activeTrace(): TraceFields | undefined {
 /**
  * Returns a context that has only this parent span and inherits nothing from the active context.
  */
-export function continuing(parent: SpanContext | undefined): Context {
+export function contextWithParent(parent: SpanContext | undefined): Context {
   return parent === undefined ? ROOT_CONTEXT : trace.setSpanContext(ROOT_CONTEXT, parent);
 }
 
-export interface ServedRequest {
+export interface RequestSpan {
   readonly span: Span;
   /** Runs `run` with the request's span as the active span. */
   within<T>(run: () => T): T;
 }
 
 /** Starts the span of a request; `startTime` is a spanTime(). */
-export function startRequest(
+export function startRequestSpan(
   name: string,
   options: Pick<SpanOptions, "attributes" | "startTime">,
-  sent: Carrier = {},
-): ServedRequest {
-  const caller = readTrace(sent);
-  const parent = continuing(caller);
+  sent: TraceCarrier = {},
+): RequestSpan {
+  const caller = parseTraceContext(sent);
+  const parent = contextWithParent(caller);
   const span = startSpan(name, { kind: SpanKind.SERVER, ...options }, parent);
   const inside = trace.setSpan(parent, span).setValue(isCallerTracing, caller !== undefined);
   return { span, within: (run) => context.with(inside, run) };
 }
 
 /** Returns whether the caller is running inside a traced server request. */
-export function isServing(): boolean {
+export function isInServerRequest(): boolean {
   return context.active().getValue(isCallerTracing) !== undefined;
 }

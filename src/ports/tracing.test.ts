@@ -3,13 +3,13 @@ import { test } from "node:test";
 import { failureOf, RecordedSpans } from "../../test/support/recorded-spans.ts";
 import { CronosError } from "../base/errors.ts";
 import { RealClock } from "./real-clock.ts";
-import { inSpan, inThisTrace, isTracing, recordingSpan, untraced } from "./tracing.ts";
+import { inSpan, bindToCurrentTrace, isTracing, recordingSpan, untraced } from "./tracing.ts";
 
 test("callbacks are not wrapped when there is no provider", () => {
   const run = (): void => {};
   assert.equal(isTracing(), false);
   assert.equal(untraced(run), run);
-  assert.equal(inThisTrace(run), run);
+  assert.equal(bindToCurrentTrace(run), run);
 });
 
 test("inSpan() records the type of an error but not its message", async (t) => {

@@ -94,6 +94,6 @@ export function untraced<T>(run: () => T): () => T {
 }
 
 /** Binds a listener to the current trace, regardless of the context from which it is called. */
-export function inThisTrace<T>(listener: (value: T) => void): (value: T) => void {
+export function bindToCurrentTrace<T>(listener: (value: T) => void): (value: T) => void {
   return isTracing() ? context.bind(context.active(), listener) : listener;
 }

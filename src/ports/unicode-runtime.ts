@@ -4,7 +4,7 @@
  */
 const v8 = process.versions.v8.split(".", 2).join(".");
 
-export const unicodeRuntime = `icu ${process.versions["icu"] ?? "none"}, v8 ${v8}`;
+export const collationRuntimeVersion = `icu ${process.versions["icu"] ?? "none"}, v8 ${v8}`;
 
 /** The Unicode version, which determines character properties, case mappings and normal forms. */
 export const unicodeVersion = process.versions["unicode"] ?? "none";

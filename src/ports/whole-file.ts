@@ -2,7 +2,7 @@
 import type { Disk, DiskFile } from "./disk.ts";
 
 /** Opens an existing file for the duration of `read`. */
-export async function readFrom<T>(
+export async function withReadOnlyFile<T>(
   disk: Disk,
   path: string,
   read: (file: DiskFile) => Promise<T>,
@@ -16,7 +16,7 @@ export async function readFrom<T>(
 }
 
 export function readWholeFile(disk: Disk, path: string): Promise<Buffer> {
-  return readFrom(disk, path, async (file) => {
+  return withReadOnlyFile(disk, path, async (file) => {
     const bytes = Buffer.alloc(await file.size());
     return bytes.subarray(0, await file.read(bytes, 0));
   });

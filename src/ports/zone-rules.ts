@@ -2,4 +2,4 @@
  * The version of Node's time zone database. Another version may have different offset changes, and
  * therefore compute different times for the same schedule.
  */
-export const zoneRules: string = process.versions["tz"] ?? "";
+export const timeZoneDataVersion: string = process.versions["tz"] ?? "";

@@ -7,7 +7,7 @@
  * are missing the socket stays as it is. Either way it emits "data" with bytes that may be kept.
  */
 import { Socket } from "node:net";
-import { allocate } from "../base/allocate.ts";
+import { allocateBuffer } from "../base/allocate.ts";
 import { bufferView } from "../base/buffer-view.ts";
 import type { ClientSocket } from "./open-port.ts";
 
@@ -28,7 +28,7 @@ export function useSharedReadBuffer(socket: ClientSocket): boolean {
   if (!handle?.useUserBuffer || buffer === undefined || callback === undefined) return false;
   Reflect.set(socket, buffer, shared);
   Reflect.set(socket, callback, (length: number): boolean => {
-    const chunk = allocate(length);
+    const chunk = allocateBuffer(length);
     chunk.set(bufferView(sharedMemory, 0, length));
     if (socket.readableFlowing !== true || socket.readableLength > 0) return socket.push(chunk);
     socket.emit("data", chunk);

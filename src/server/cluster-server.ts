@@ -12,7 +12,7 @@ import { missingShard, shardCountOf } from "../cluster/roster.ts";
 import type { Engine } from "../engine/engine.ts";
 import { openNode } from "../engine/open/open-node.ts";
 import type { OpenNode, OpenNodeOptions } from "../engine/open/open-node.ts";
-import { sleep, within } from "../ports/sleep.ts";
+import { sleep, awaitWithTimeout } from "../ports/sleep.ts";
 import { processesNeeded } from "../sharding/placement/plan.ts";
 import { clusterJoinOptions } from "./cluster-place.ts";
 import type { LeaderRoute } from "../protocols/leader-route.ts";
@@ -143,7 +143,7 @@ export class ClusterServer {
     const { clock } = this.#options.parts;
     const following = new Promise<void>((resolve) => (this.#onFollowing = resolve));
     if (!(await node.retire()) || node.leader === undefined) return false;
-    await within(clock, this.#options.cluster.deadlines.timeoutMs, following);
+    await awaitWithTimeout(clock, this.#options.cluster.deadlines.timeoutMs, following);
     return true;
   }
 

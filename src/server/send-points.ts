@@ -3,7 +3,7 @@
  * or to a UDP port in datagrams of whole lines.
  */
 import { createSocket } from "node:dgram";
-import { isError, systemCode } from "../base/any-realm.ts";
+import { isError, systemErrorCode } from "../base/any-realm.ts";
 import type { SendPoints } from "../engine/series/standing/subscription-sender.ts";
 
 const HTTP_MS_MAX = 30_000;
@@ -39,7 +39,7 @@ const faults: ReadonlyMap<unknown, string> = new Map([
 export function describeNetworkError(error: unknown): string {
   if (!isError(error)) return String(error);
   if (error.name === "TimeoutError") return `timed out after ${HTTP_MS_MAX / 1000} s`;
-  const known = faults.get(systemCode(error));
+  const known = faults.get(systemErrorCode(error));
   if (known !== undefined) return known;
   return error.cause === undefined ? error.message : describeNetworkError(error.cause);
 }

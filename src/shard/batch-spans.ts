@@ -7,7 +7,7 @@
  *   log append       ├─ the batch is open, or queued ─────────┤
  *   log sync                              ├─ write and fsync ─┤
  */
-import { continuing } from "../ports/trace-context.ts";
+import { contextWithParent } from "../ports/trace-context.ts";
 import { endSpan, spanTime, startSpan } from "../ports/tracing.ts";
 
 /**
@@ -60,5 +60,5 @@ export class BatchSpans {
 }
 
 function childContextOf(parent: WaitingSpan) {
-  return continuing(parent.spanContext());
+  return contextWithParent(parent.spanContext());
 }

@@ -3,7 +3,7 @@
  * the memtable, which is flushed as often as in normal operation. Rows that do not fit on the disk
  * stay in memory, as they did before the restart, where a deletion can still remove them.
  */
-import { incompleteError } from "../base/incomplete.ts";
+import { missingFileError } from "../base/incomplete.ts";
 import { logIndex } from "../base/ids.ts";
 import type { Log } from "../log/log.ts";
 import { decodeMutations } from "../log/mutation-codec.ts";
@@ -21,12 +21,12 @@ export async function replay(
   if (from > log.head + 1) {
     const state = `the base tree holds records up to ${replica.index}`;
     const problem = `Log ends at record ${log.head}, but ${state}`;
-    throw incompleteError(problem, "the log", { isRepairable: true });
+    throw missingFileError(problem, "the log", { isRepairable: true });
   }
   if (from > log.head) return;
   if (from < log.first) {
     const state = `the base tree needs records from ${from}`;
-    throw incompleteError(`Log starts at record ${log.first}, but ${state}`, "the base tree");
+    throw missingFileError(`Log starts at record ${log.first}, but ${state}`, "the base tree");
   }
   for await (const record of log.read(from)) {
     // The body's buffer is reused for the next record, so the rows need a copy.

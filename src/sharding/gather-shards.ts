@@ -24,7 +24,7 @@ import {
   hasDrainedShards,
   removeDrainedShards,
 } from "../engine/open/own-directories.ts";
-import { within } from "../ports/sleep.ts";
+import { awaitWithTimeout } from "../ports/sleep.ts";
 import { duplicateIdsError, findSettledDuplicates } from "./documents/settled-duplicates.ts";
 import { withShardCount, withoutCluster } from "./placement/plan.ts";
 import {
@@ -170,7 +170,7 @@ class Consolidation {
    * finish.
    */
   async #poll(done: Promise<boolean>): Promise<boolean> {
-    if (await within(this.#meta.shardParts.clock, POLL_MS, done)) return true;
+    if (await awaitWithTimeout(this.#meta.shardParts.clock, POLL_MS, done)) return true;
     const problem = this.#problem();
     if (problem === undefined) return false;
     throw this.#cannotMerge(problem);

@@ -10,7 +10,7 @@ import { shardNumbers, META_SHARD } from "../cluster/slot-map.ts";
 import { topicRef } from "../models/events/messages/topic-ref.ts";
 import { countAllKeys } from "../models/keys/keys.ts";
 import type { Random } from "../ports/random.ts";
-import { within } from "../ports/sleep.ts";
+import { awaitWithTimeout } from "../ports/sleep.ts";
 import { exclusiveFootprint } from "../shard/turns.ts";
 import { ShardedDocuments } from "./documents/spread-documents.ts";
 import { ShardedTopics } from "./topics/spread-topics.ts";
@@ -316,7 +316,7 @@ export class Shards implements OtherShards {
     return Promise.all(
       shardNumbers(processesNeeded(this.#own.shard.tip)).map(async (shard) => {
         const asked = this.#service.call(shard, "figures").catch(() => undefined);
-        const figures = await within(this.#own.clock, REPORT_MS_MAX, asked);
+        const figures = await awaitWithTimeout(this.#own.clock, REPORT_MS_MAX, asked);
         const topics = this.topics.countOn(shard);
         return { shard, slots: map.slotCountOf(shard), topics, figures };
       }),
@@ -329,7 +329,7 @@ export class Shards implements OtherShards {
    */
   async leave(): Promise<void> {
     const calls = this.links.others.map((other) => this.#service.call(other, "leaving"));
-    await within(this.#own.clock, LEAVE_MS_MAX, Promise.allSettled(calls));
+    await awaitWithTimeout(this.#own.clock, LEAVE_MS_MAX, Promise.allSettled(calls));
   }
 
   /**

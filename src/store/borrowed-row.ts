@@ -1,5 +1,5 @@
 /** A row whose value lies in a buffer that the next read of its tree overwrites. */
-import { allocate } from "../base/allocate.ts";
+import { allocateBuffer } from "../base/allocate.ts";
 import type { Key } from "../base/key.ts";
 import type { Row } from "./base-tree.ts";
 
@@ -10,7 +10,7 @@ export function borrowedRow(key: Key, value: Uint8Array): Row {
 /** The row itself, or a copy of it if it is borrowed. */
 export function ownedRow(row: Row): Row {
   if (row.length === 2) return row;
-  const copy = allocate(row[1].length);
+  const copy = allocateBuffer(row[1].length);
   copy.set(row[1]);
   return [row[0], copy];
 }

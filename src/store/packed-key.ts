@@ -5,7 +5,7 @@
  *   word 0     length in bytes
  *   word 1…    the bytes, big-endian, padded with zeros
  */
-import { latin1Of } from "../base/buffer-view.ts";
+import { decodeLatin1 } from "../base/buffer-view.ts";
 import type { Key } from "../base/key.ts";
 import { keyBytesMax } from "./base-tree.ts";
 
@@ -105,7 +105,7 @@ export function unpackKey(words: Int32Array, at: number): Key {
   for (let byte = 0; byte < length; byte += 4) {
     unpackedWords.setInt32(byte, words[at + 1 + (byte >> 2)] as number);
   }
-  return latin1Of(unpackedBytes, 0, length);
+  return decodeLatin1(unpackedBytes, 0, length);
 }
 
 /** Returns the four bytes of a key at `offset`, as a signed number with the same sort order. */

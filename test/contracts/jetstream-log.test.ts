@@ -14,7 +14,7 @@ import { epoch, logIndex } from "../../src/base/ids.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
 import { openStreamLog } from "../../src/log/jetstream/jetstream-log.ts";
 import { openNatsLogStream } from "../../src/log/jetstream/nats-log-stream.ts";
-import { REQUEST_MS } from "../../src/log/jetstream/shard-stream.ts";
+import { NATS_REQUEST_TIMEOUT_MS } from "../../src/log/jetstream/shard-stream.ts";
 import { streamNameOf } from "../../src/log/jetstream/stream-config.ts";
 import type { Log } from "../../src/log/log.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
@@ -196,8 +196,8 @@ function testKills(servers: Servers): void {
   test("JetstreamLog stores acknowledged records once and in order while servers are killed", async () => {
     const { cluster, open } = servers;
     // Use the default timeout, after which appends to a dead server are resent.
-    const load = new Load(await open("killed", 1, REQUEST_MS));
-    const manager = await servers.manager(2 * REQUEST_MS);
+    const load = new Load(await open("killed", 1, NATS_REQUEST_TIMEOUT_MS));
+    const manager = await servers.manager(2 * NATS_REQUEST_TIMEOUT_MS);
     await load.more(200);
 
     // During an election the request times out, or its response names no leader.

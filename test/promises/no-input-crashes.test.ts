@@ -5,7 +5,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { CronosError } from "../../src/base/errors.ts";
-import { bytesField, varintField } from "../../src/base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../../src/base/protobuf.ts";
 import type { EventInput } from "../../src/engine/events/events-api.ts";
 import { EngineFixture } from "../support/engine-fixture.ts";
 import { rounds } from "../support/torture.ts";
@@ -27,10 +27,10 @@ test("schedule times of any size are stored or refused, in every form", async (t
   const db = await EngineFixture.start(t);
   for (const [name, at, words] of times) {
     const bytes = Buffer.concat([
-      bytesField(1, `bytes ${name}`),
-      varintField(2, at),
-      bytesField(3, "payload"),
-      bytesField(4, "t"),
+      encodeBytesField(1, `bytes ${name}`),
+      encodeVarintField(2, at),
+      encodeBytesField(3, "payload"),
+      encodeBytesField(4, "t"),
     ]);
     const answers = [db.publish(`event ${name}`, at), db.events.publishEncoded(bytes)];
     for (const answer of answers) {
@@ -73,10 +73,10 @@ test("a time in seconds is refused with a hint, but not over gRPC", async (t) =>
   }
   for (const early of [1, 86_400_000, 1e10]) await db.publish(`at ${early}`, early);
   const bytes = Buffer.concat([
-    bytesField(1, "b"),
-    varintField(2, at),
-    bytesField(3, "payload"),
-    bytesField(4, "t"),
+    encodeBytesField(1, "b"),
+    encodeVarintField(2, at),
+    encodeBytesField(3, "payload"),
+    encodeBytesField(4, "t"),
   ]);
   assert.equal((await events.publishEncoded(bytes)).at, at);
 });
@@ -181,25 +181,30 @@ test("arbitrary bytes sent as an event or a batch leave the database consistent"
   inbox.isAcking = true;
   const number = fc.integer({ min: 1, max: 10 });
   const field = fc.oneof(
-    fc.tuple(number, fc.uint8Array({ maxLength: 9 })).map(([n, bytes]) => bytesField(n, bytes)),
-    fc.tuple(number, fc.maxSafeInteger()).map(([n, value]) => varintField(n, value)),
+    fc
+      .tuple(number, fc.uint8Array({ maxLength: 9 }))
+      .map(([n, bytes]) => encodeBytesField(n, bytes)),
+    fc.tuple(number, fc.maxSafeInteger()).map(([n, value]) => encodeVarintField(n, value)),
     fc.uint8Array({ maxLength: 5 }).map((bytes) => Buffer.from(bytes)),
   );
   const message = fc.array(field, { maxLength: 6 }).map((fields) => Buffer.concat(fields));
   await fc.assert(
     fc.asyncProperty(message, message, async (one, other) => {
       const good = Buffer.concat([
-        bytesField(1, "id"),
-        varintField(2, 1),
-        bytesField(3, "payload"),
-        bytesField(4, "t"),
+        encodeBytesField(1, "id"),
+        encodeVarintField(2, 1),
+        encodeBytesField(3, "payload"),
+        encodeBytesField(4, "t"),
       ]);
       const calls = [
         db.events.publishEncoded(one),
         db.events.publishEncoded(Buffer.concat([good, one])),
         db.events.publishBatchEncoded(one),
         db.events.publishBatchEncoded(
-          Buffer.concat([bytesField(1, Buffer.concat([good, other])), bytesField(1, one)]),
+          Buffer.concat([
+            encodeBytesField(1, Buffer.concat([good, other])),
+            encodeBytesField(1, one),
+          ]),
         ),
       ];
       for (const result of await Promise.allSettled(calls)) {

@@ -6,18 +6,18 @@ import {
   readRequestCodec,
   writeRequestCodec,
 } from "../../src/protocols/http/influx/prometheus/messages.ts";
-import { packSnappy } from "../../src/base/snappy.ts";
+import { encodeSnappy } from "../../src/base/snappy.ts";
 import { inTransaction } from "./operation.ts";
 import type { Operation } from "./operation.ts";
 
 const labels = [{ name: "__name__", value: "boiler" }];
 const samples = [{ value: 1, timestamp: 1 }];
-const prometheusPoints = packSnappy(
+const prometheusPoints = encodeSnappy(
   writeRequestCodec.encode({ timeseries: [{ labels, samples }] }),
 );
 const metrics = [{ name: "boiler", gauge: { dataPoints: [{ timeUnixNano: 1, asDouble: 1 }] } }];
 const matchers = [{ type: 0, name: "__name__", value: "boiler" }];
-const prometheusQuery = packSnappy(
+const prometheusQuery = encodeSnappy(
   readRequestCodec.encode({ queries: [{ from: 0, to: 2, matchers }] }),
 );
 

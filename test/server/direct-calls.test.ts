@@ -5,7 +5,7 @@ import { Redis } from "ioredis";
 import { must } from "../../src/base/assert.ts";
 import { connect } from "../../src/client/connect.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
-import { within } from "../../src/ports/sleep.ts";
+import { awaitWithTimeout } from "../../src/ports/sleep.ts";
 import { Authority, writeFiles } from "../support/certificates.ts";
 import { ownerCalls } from "../support/owner-calls.ts";
 import { shardedServers } from "../support/sharded-server.ts";
@@ -89,7 +89,7 @@ test("with TLS and a password, calls on all kinds of data reach their owner", as
     for (let n = 0; n < 10; n++) await call();
     process.kill(meta, "SIGSTOP");
     const done = call().then(() => true);
-    const answered = within(new RealClock(), 1_000, done);
+    const answered = awaitWithTimeout(new RealClock(), 1_000, done);
     await answered.finally(() => process.kill(meta, "SIGCONT"));
     return (await done) && answered;
   });

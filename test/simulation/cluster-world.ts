@@ -9,7 +9,7 @@ import { Engine } from "../../src/engine/engine.ts";
 import { noMetrics } from "../../src/engine/common/metrics.ts";
 import type { EngineSettings } from "../../src/engine/common/settings.ts";
 import { engineSettings } from "../../src/engine/common/settings.ts";
-import type { RecordMark } from "../../src/log/jetstream/own-history.ts";
+import type { RecordIdentity } from "../../src/log/jetstream/own-history.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import type { Replica } from "../../src/shard/replica.ts";
@@ -42,7 +42,11 @@ const settings: Partial<EngineSettings> = {
 
 function emptyDisk() {
   const rows = new MemoryTreeStorage();
-  return { rows, place: memoryStateFile<CopyProgress>(), history: memoryStateFile<RecordMark>() };
+  return {
+    rows,
+    place: memoryStateFile<CopyProgress>(),
+    history: memoryStateFile<RecordIdentity>(),
+  };
 }
 
 /** One simulated machine, with its persistent disk and its current process. */
@@ -54,7 +58,7 @@ export class Machine {
   /** The copies of its rows that the node set aside each time it had diverged. */
   readonly setAside: string[][] = [];
   /** The newest record in the most recently set-aside copy. */
-  markSetAside: RecordMark | undefined;
+  markSetAside: RecordIdentity | undefined;
   /** ClusterWorld.lossCount at the start of the process, and at the start of its last takeover. */
   lossesAtStart = 0;
   lossesAtTakeover = 0;

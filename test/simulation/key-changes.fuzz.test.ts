@@ -8,7 +8,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { mongoCodes } from "../../src/mql/mql-error.ts";
-import { sleep, within } from "../../src/ports/sleep.ts";
+import { sleep, awaitWithTimeout } from "../../src/ports/sleep.ts";
 import { batchOf, BucketShards, cursorIdOf, retryable } from "../support/spread-buckets.ts";
 import type { Plain } from "../support/spread-buckets.ts";
 import { rounds, seeds } from "../support/torture.ts";
@@ -124,7 +124,10 @@ class Clients {
     const moved = this.#db.beginMove(this.#pick(["items", "locks"]), this.#pick(["j", "k"]));
     const failure = moved.then(() => void this.counts.moves++, String);
     // A fault may interrupt the move, but a key change must not look like a duplicate.
-    assert.doesNotMatch((await within(this.#db.all.time, 1_000, failure)) ?? "", /_id|Assertion/);
+    assert.doesNotMatch(
+      (await awaitWithTimeout(this.#db.all.time, 1_000, failure)) ?? "",
+      /_id|Assertion/,
+    );
   }
 
   async #increment(next: NextWrite, change: Plain): Promise<void> {

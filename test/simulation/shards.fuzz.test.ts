@@ -8,7 +8,7 @@ import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
 import { keySlot } from "../../src/base/crc16.ts";
 import { decisionKind, preparedKind, rowsWithPrefix } from "../../src/engine/layout/rows.ts";
-import { mapOfRow, mapOperations } from "../../src/models/zmap/rows.ts";
+import { namespaceIdOfMapRow, allMapRows } from "../../src/models/zmap/rows.ts";
 import { createMaps } from "../support/sharded-maps.ts";
 import { SimulatedShards } from "../support/simulated-shards.ts";
 import { replayable, rounds, seeds } from "../support/torture.ts";
@@ -33,8 +33,8 @@ async function checkShards(all: SimulatedShards): Promise<void> {
       [[], []],
     );
     assert.equal((await all.engine(shard).stats()).transactionsOpen, 0);
-    for (const [row] of tip.range(mapOperations.start, mapOperations.end)) {
-      assert.equal(map.ownerOfMap(must(mapOfRow(row))), shard);
+    for (const [row] of tip.range(allMapRows.start, allMapRows.end)) {
+      assert.equal(map.ownerOfMap(must(namespaceIdOfMapRow(row))), shard);
     }
     const keys = (await all.until(all.connect(shard, "own").call("KEYS *"))) as string[];
     assert.equal(keys.length, all.keyCounts()[shard]);

@@ -1,6 +1,6 @@
 /** Sends MongoDB commands to random processes of simulated shards, and retries as a driver does. */
 import { mongoCodes } from "../../src/mql/mql-error.ts";
-import { sleep, within } from "../../src/ports/sleep.ts";
+import { sleep, awaitWithTimeout } from "../../src/ports/sleep.ts";
 import type { BucketShards, Plain } from "../support/spread-buckets.ts";
 
 export class SimulatedDriver {
@@ -25,7 +25,7 @@ export class SimulatedDriver {
     const life = lives[process];
     const sent = this.#db.send(command, process);
     for (;;) {
-      const answer = await within(time, 50, sent);
+      const answer = await awaitWithTimeout(time, 50, sent);
       if (lives[process] !== life) return { code: mongoCodes.HostUnreachable };
       if (answer !== undefined) return answer;
     }

@@ -6,7 +6,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { must } from "../../src/base/assert.ts";
-import { sleep, within } from "../../src/ports/sleep.ts";
+import { sleep, awaitWithTimeout } from "../../src/ports/sleep.ts";
 import {
   batchOf,
   BucketShards,
@@ -74,7 +74,7 @@ class Clients {
     const to = must([0, 1, 2, "_id", "k"][random.below(5)]);
     const moved = this.#db.beginMove(number % 2 === 0 ? "log" : "accounts", to);
     // The move can fail because a fault interrupts it or its target shard is drained.
-    await within(
+    await awaitWithTimeout(
       time,
       1_000,
       moved.then(() => this.moves++).catch(() => {}),

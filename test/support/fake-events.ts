@@ -4,7 +4,7 @@
  */
 import { Buffer } from "node:buffer";
 import { CronosError } from "../../src/base/errors.ts";
-import { textOfNumber, textsOfNumbers } from "../../src/base/number-text.ts";
+import { stringifyIfNumber, stringifyNumberValues } from "../../src/base/number-text.ts";
 import type {
   EncodedEventsApi,
   EncodedSubscribeOptions,
@@ -129,9 +129,9 @@ export class FakeEvents
       return { partition: 0, offset: known.offset, at: known.at, duplicate: true };
     }
     const offset = this.stored.size;
-    const payload = Buffer.from(textOfNumber(event.payload));
+    const payload = Buffer.from(stringifyIfNumber(event.payload));
     const { topic, id, at } = event;
-    const meta = textsOfNumbers(event.meta ?? {});
+    const meta = stringifyNumberValues(event.meta ?? {});
     const stored = { topic, id, at, payload, meta, createdAt: 1, partition: 0, offset };
     this.stored.set(`${topic}/${id}`, stored);
     return { partition: 0, offset, at, duplicate: false };
@@ -238,7 +238,7 @@ export class FakeEvents
   async schedule(input: ScheduleInput): Promise<Schedule> {
     this.asked["schedule"] = input;
     const { topic, name, cron } = input;
-    const payload = Buffer.from(textOfNumber(input.payload));
+    const payload = Buffer.from(stringifyIfNumber(input.payload));
     const schedule: Schedule = {
       topic,
       name,

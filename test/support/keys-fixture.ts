@@ -1,6 +1,6 @@
 /** An in-memory shard with the keys model, active expiry and a simulated clock. */
 import { Keyspace } from "../../src/models/keys/rows.ts";
-import { collectionIds } from "../../src/models/keys/collection-ids.ts";
+import { createCollectionIdGenerator } from "../../src/models/keys/collection-ids.ts";
 import { ExpiryRunner } from "../../src/models/keys/expiry-runner.ts";
 import type { KeyContext, KeyWatcher } from "../../src/models/keys/keys.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
@@ -37,7 +37,7 @@ export async function keysFixture(): Promise<KeysFixture> {
   });
   const watcher: KeyWatcher = {
     reads: { hits: 0, misses: 0 },
-    newId: collectionIds(clock, new SeededRandom(1)),
+    newId: createCollectionIdGenerator(clock, new SeededRandom(1)),
     enabled: true,
     changed: ({ event, key }) => {
       if (event !== "new") told.push(`${event} ${key}`);

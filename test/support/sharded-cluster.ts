@@ -18,7 +18,7 @@ import { engineSettings } from "../../src/engine/common/settings.ts";
 import { LeaderReconciler } from "../../src/sharding/leader-keeper.ts";
 import { ReplicaReconciler } from "../../src/sharding/replica-keeper.ts";
 import { ShardControl } from "../../src/sharding/shard-control.ts";
-import type { RecordMark } from "../../src/log/jetstream/own-history.ts";
+import type { RecordIdentity } from "../../src/log/jetstream/own-history.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { SimulatedClock } from "../../src/ports/simulated-clock.ts";
 import { Clients } from "../../src/protocols/clients.ts";
@@ -77,7 +77,7 @@ export class Replica {
   #storage = new MemoryTreeStorage();
   readonly #clients: PipeClient[] = [];
   #place: CopyProgress | undefined;
-  #history = memoryStateFile<RecordMark>();
+  #history = memoryStateFile<RecordIdentity>();
   #connections: SimulatedStreamConnection[] = [];
 
   constructor(world: ShardedCluster, shard: number, name: string) {
@@ -140,7 +140,7 @@ export class Replica {
     counts.removals++;
     this.hasDirectory = false;
     this.#storage = new MemoryTreeStorage();
-    this.#history = memoryStateFile<RecordMark>();
+    this.#history = memoryStateFile<RecordIdentity>();
     this.#place = undefined;
   }
 

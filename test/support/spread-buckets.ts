@@ -10,7 +10,7 @@ import { BucketWriter } from "../../src/models/documents/bucket-writer.ts";
 import { BucketCatalog } from "../../src/models/documents/catalog.ts";
 import { shardOfDocument } from "../../src/models/documents/placement.ts";
 import { documentsHead, rangeOf } from "../../src/models/documents/rows.ts";
-import { globalId } from "../../src/models/namespaces/rows.ts";
+import { globalNamespaceId } from "../../src/models/namespaces/rows.ts";
 import { mongoCodes } from "../../src/mql/mql-error.ts";
 import { MongoClient } from "../../src/protocols/mongo/client.ts";
 import { mongoCommands } from "../../src/protocols/mongo/commands.ts";
@@ -96,7 +96,7 @@ export class BucketShards {
   /** Moves a bucket to a shard, or divides it by a field, without advancing the clock. */
   async beginMove(name: string, to: number | string): Promise<void> {
     const placer = must(this.all.shards(0).documents.placer);
-    const bucket = { namespaceId: globalId, name };
+    const bucket = { namespaceId: globalNamespaceId, name };
     if (typeof to === "number") return placer.place(bucket, to);
     return placer.divide(bucket, documentOf({ [to]: 1 }));
   }
@@ -172,7 +172,7 @@ export async function plantDuplicates(
   const catalog = new BucketCatalog();
   for (const [shard, { shardParts }] of engines.entries()) {
     await shardParts.shard.execute((tx) => {
-      const bucket = must(catalog.find(tx, globalId, name));
+      const bucket = must(catalog.find(tx, globalNamespaceId, name));
       const writer = new BucketWriter({ tx, catalog, bucket, fullName: name });
       for (const _id of ids) writer.insert(encoded({ _id, k: keyOn(shard) }));
       writer.finish();

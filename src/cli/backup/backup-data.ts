@@ -8,14 +8,14 @@
  * in case they are deleted during the copy. If a run file is deleted, the newer manifest that no
  * longer lists it is copied instead.
  */
-import { systemCode } from "../../base/any-realm.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { incompleteError } from "../../base/incomplete.ts";
+import { missingFileError } from "../../base/incomplete.ts";
 import { beginCopy, finishCopy, unfinishedLogPath } from "../../engine/backup/unfinished-copy.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { readFrom } from "../../ports/whole-file.ts";
+import { withReadOnlyFile } from "../../ports/whole-file.ts";
 import { listRunFiles } from "../../store/runs/run-tree.ts";
 import { backupNode } from "./backup-node.ts";
 import { copyFile } from "./copy-file.ts";
@@ -102,7 +102,9 @@ async function copyRuns(disk: Disk, from: string, to: string): Promise<void> {
   if (!(await disk.exists(`${from}/manifest`))) return;
   const copied = new Set<string>();
   for (let time = 0; time < MANIFESTS_MAX; time++) {
-    await readFrom(disk, `${from}/manifest`, (file) => copyFile(disk, file, `${to}/manifest`));
+    await withReadOnlyFile(disk, `${from}/manifest`, (file) =>
+      copyFile(disk, file, `${to}/manifest`),
+    );
     const names = await listRunFiles(disk, to);
     if (await copyMissing(names)) {
       const known = new Set(names);
@@ -110,7 +112,7 @@ async function copyRuns(disk: Disk, from: string, to: string): Promise<void> {
       return disk.syncDirectory(to);
     }
   }
-  throw incompleteError(`Run files listed in ${from}/manifest are missing`, from);
+  throw missingFileError(`Run files listed in ${from}/manifest are missing`, from);
 
   /**
    * Copies the files not copied yet. Returns false if one was deleted, which means that there is a
@@ -120,9 +122,11 @@ async function copyRuns(disk: Disk, from: string, to: string): Promise<void> {
     for (const name of names) {
       if (copied.has(name)) continue;
       try {
-        await readFrom(disk, `${from}/${name}`, (file) => copyFile(disk, file, `${to}/${name}`));
+        await withReadOnlyFile(disk, `${from}/${name}`, (file) =>
+          copyFile(disk, file, `${to}/${name}`),
+        );
       } catch (error) {
-        if (systemCode(error) === "ENOENT") return false;
+        if (systemErrorCode(error) === "ENOENT") return false;
         throw error;
       }
       copied.add(name);

@@ -1,8 +1,8 @@
 /** Copies the segments of a log while a server appends to the log and trims it. */
 import { CronosError } from "../../base/errors.ts";
-import { incompleteError } from "../../base/incomplete.ts";
-import { HeldSegments } from "../../log/segments/held-segments.ts";
-import { LogEnd } from "../../log/segments/log-end.ts";
+import { missingFileError } from "../../base/incomplete.ts";
+import { PinnedSegments } from "../../log/segments/held-segments.ts";
+import { LogEndFile } from "../../log/segments/log-end.ts";
 import { segmentName } from "../../log/segments/segment-format.ts";
 import { verifySegments } from "../../log/segments/verify-segments.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -15,12 +15,12 @@ const COPIES_MAX = 10;
 export class FollowedLog {
   readonly #disk: Disk;
   readonly #directory: string;
-  readonly #segments: HeldSegments;
+  readonly #segments: PinnedSegments;
 
   constructor(parts: { readonly disk: Disk; readonly clock: Clock; readonly directory: string }) {
     this.#disk = parts.disk;
     this.#directory = parts.directory;
-    this.#segments = new HeldSegments(parts);
+    this.#segments = new PinnedSegments(parts);
   }
 
   /** Opens the existing segments, and keeps opening new segments as they appear. */
@@ -38,7 +38,7 @@ export class FollowedLog {
     const [first = 0] = indexes;
     if (first > applied + 1) {
       const state = `it starts at record ${first}, the store ends at ${applied}`;
-      throw incompleteError(`Log in ${this.#directory} is incomplete: ${state}`, this.#directory);
+      throw missingFileError(`Log in ${this.#directory} is incomplete: ${state}`, this.#directory);
     }
     for (const index of indexes) await this.#copySegment(index, to);
     for (let copies = 1; ; copies++) {
@@ -51,7 +51,7 @@ export class FollowedLog {
 
   /** Records the last index of the copied log, as a clean close does. */
   async #writeEnd(to: string, last: number): Promise<number> {
-    const end = await LogEnd.open(this.#disk, to);
+    const end = await LogEndFile.open(this.#disk, to);
     end.reached(last);
     await end.finish();
     return last;

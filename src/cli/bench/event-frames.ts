@@ -4,7 +4,7 @@
  *
  * The id of an event is "<run>-<ten digits>"; the digits are its number in the run.
  */
-import { bytesField, varintField, writeVarint } from "../../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField, writeVarint } from "../../base/protobuf.ts";
 import { frameHeaderBytes, framed } from "./grpc-connection.ts";
 
 const numberDigits = 10;
@@ -32,7 +32,7 @@ export class EventFrames {
   constructor(options: EventFramesOptions) {
     const event = encodeEvent(options);
     // The events are field 1 in all three request types.
-    const field = bytesField(1, event);
+    const field = encodeBytesField(1, event);
     this.bytes = framed(Buffer.concat(new Array<Buffer>(options.count).fill(field)));
     this.#count = options.count;
     this.#stride = field.length;
@@ -82,13 +82,13 @@ function writeDigits(bytes: Buffer, at: number, value: number): void {
 function encodeEvent({ run, topic, payloadBytes }: EventFramesOptions): Buffer {
   const meta = { source: "bench", tenant: "tenant-07", trace: "0af7651916cd43dd8448eb211c80319c" };
   const entries = Object.entries(meta).map(([key, value]) =>
-    bytesField(5, Buffer.concat([bytesField(1, key), bytesField(2, value)])),
+    encodeBytesField(5, Buffer.concat([encodeBytesField(1, key), encodeBytesField(2, value)])),
   );
   return Buffer.concat([
-    bytesField(1, `${run}-${"0".repeat(numberDigits)}`),
-    varintField(2, dueTemplate),
-    bytesField(3, Buffer.alloc(payloadBytes, "cronosdb")),
-    bytesField(4, topic),
+    encodeBytesField(1, `${run}-${"0".repeat(numberDigits)}`),
+    encodeVarintField(2, dueTemplate),
+    encodeBytesField(3, Buffer.alloc(payloadBytes, "cronosdb")),
+    encodeBytesField(4, topic),
     ...entries,
   ]);
 }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { serveFakeEvents } from "../../../test/support/grpc-fixture.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { bytesField, varintField } from "../../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 import { FrameReader, GrpcConnection, framed } from "./grpc-connection.ts";
 
 test("FrameReader finds every message however the bytes are split", () => {
@@ -32,13 +32,13 @@ test("GrpcConnection calls a gRPC server and converts failure statuses to errors
   const connection = await GrpcConnection.open(listener.address);
   t.after(() => connection.close());
   const event = Buffer.concat([
-    bytesField(1, "a"),
-    varintField(2, 5),
-    bytesField(3, "x"),
-    bytesField(4, "t"),
+    encodeBytesField(1, "a"),
+    encodeVarintField(2, 5),
+    encodeBytesField(3, "x"),
+    encodeBytesField(4, "t"),
   ]);
   const path = "/cronos_db.EventService/Publish";
-  const answer = await connection.call(path, framed(bytesField(1, event)));
+  const answer = await connection.call(path, framed(encodeBytesField(1, event)));
   assert.deepEqual([...answer.subarray(0, 2)], [8, 1]);
   assert.equal(events.stored.get("t/a")?.at, 5);
   const missing = connection.call("/cronos_db.EventService/GetEvent", framed(Buffer.alloc(0)));

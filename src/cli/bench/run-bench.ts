@@ -7,7 +7,7 @@
  */
 import { randomBytes } from "node:crypto";
 import type { CronosError } from "../../base/errors.ts";
-import { bytesField, varintField } from "../../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 import type { BenchOptions } from "./bench-options.ts";
 import type { BenchReporter, BenchResult } from "./bench-result.ts";
 import { GrpcConnection, framed } from "./grpc-connection.ts";
@@ -104,7 +104,7 @@ class Bench {
   async #prepareTopic(topic: string): Promise<void> {
     const { address, subscribers, credits, partitions } = this.#options;
     if (partitions > 0) {
-      const request = Buffer.concat([bytesField(1, topic), varintField(2, partitions)]);
+      const request = Buffer.concat([encodeBytesField(1, topic), encodeVarintField(2, partitions)]);
       await this.#call("/cronos_db.TopicService/ConfigureTopic", request);
     }
     for (let i = 0; i < subscribers; i++) {
@@ -218,7 +218,9 @@ class Bench {
     for (const subscriber of this.#subscribers) subscriber.close();
     for (const topic of this.#topics) {
       // Ignore errors, because the server may have stopped.
-      await this.#call("/cronos_db.TopicService/DeleteTopic", bytesField(1, topic)).catch(() => {});
+      await this.#call("/cronos_db.TopicService/DeleteTopic", encodeBytesField(1, topic)).catch(
+        () => {},
+      );
     }
   }
 

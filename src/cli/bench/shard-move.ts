@@ -2,7 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { performance } from "node:perf_hooks";
 import { must } from "../../base/assert.ts";
-import { SLOTS } from "../../base/crc16.ts";
+import { SLOT_COUNT } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
 import { changeShards } from "../cluster/remote-shards.ts";
 import { RespLink } from "../transfer/resp-link.ts";
@@ -54,7 +54,7 @@ export async function moveUnderLoad(server: Addresses, bytes: number): Promise<M
   const use: KeyUse = { place, keys, times: new Histogram(), isOver: false, failed: 0 };
   const began = performance.now();
   const move = async (): Promise<number> => {
-    await changeShards(`http://${server.http}`, "move", { shard: 1, slots: `0-${SLOTS - 1}` });
+    await changeShards(`http://${server.http}`, "move", { shard: 1, slots: `0-${SLOT_COUNT - 1}` });
     const msMax = MOVE_MS_MAX.least + MOVE_MS_MAX.perKey * keys.length;
     const { shards } = await whenAtRest(server, msMax);
     if (shards[1]?.keys === keys.length) return (performance.now() - began) / 1_000;

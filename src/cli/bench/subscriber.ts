@@ -4,7 +4,7 @@
  */
 import type { ClientHttp2Stream } from "node:http2";
 import type { CronosError } from "../../base/errors.ts";
-import { ProtobufReader, bytesField, varintField } from "../../base/protobuf.ts";
+import { ProtobufReader, encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 import { DeliveryReader } from "./delivery-reader.ts";
 import { GrpcConnection, framed } from "./grpc-connection.ts";
 import type { Histogram } from "./histogram.ts";
@@ -62,10 +62,10 @@ export class Subscriber {
   static async open(options: SubscriberOptions): Promise<Subscriber> {
     const subscriber = new Subscriber(options, await GrpcConnection.open(options.address));
     const request = [
-      bytesField(1, "bench"),
-      bytesField(2, options.topic),
-      varintField(3, -1),
-      varintField(5, options.credits),
+      encodeBytesField(1, "bench"),
+      encodeBytesField(2, options.topic),
+      encodeVarintField(3, -1),
+      encodeVarintField(5, options.credits),
     ];
     subscriber.#deliveries.write(framed(Buffer.concat(request)));
     return subscriber;

@@ -13,7 +13,7 @@ import { historyFile } from "../../cluster/history.ts";
 import { isSameLog, nodeFile } from "../../cluster/node-file.ts";
 import { removeStreams } from "../../cluster/remove-streams.ts";
 import { shardDirectory, shardsOfNode } from "../../engine/layout/directories.ts";
-import { hasRecord } from "../../log/jetstream/own-history.ts";
+import { streamHasRecord } from "../../log/jetstream/own-history.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { sleep } from "../../ports/sleep.ts";
@@ -69,7 +69,7 @@ async function hasRecordsOf(path: string, { log, logMadeAt }: NodeConnection): P
   const node = await nodeFile(disk, path).read();
   const newest = await historyFile(disk, path).read();
   if (node === undefined || !isSameLog(node.log, logMadeAt)) return false;
-  return newest === undefined || hasRecord(log, clock, newest);
+  return newest === undefined || streamHasRecord(log, clock, newest);
 }
 
 function refused(reason: string): CronosError {

@@ -2,7 +2,7 @@
  * Checks a stopped database for `cronosdb inspect`: its log, its store, whether the two match, and
  * whether its rows are consistent.
  */
-import { systemCode } from "../../base/any-realm.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
@@ -85,7 +85,7 @@ async function lockIfWritable(disk: Disk, dataDir: string): Promise<() => Promis
   try {
     return await disk.lockDirectory(dataDir);
   } catch (error) {
-    const code = systemCode(error);
+    const code = systemErrorCode(error);
     if (code !== "EROFS" && code !== "EACCES" && code !== "EPERM") throw error;
     return async () => {};
   }

@@ -5,7 +5,7 @@
 import { toCronosError } from "../../base/errors.ts";
 import type { LogRecord } from "../../log/log.ts";
 import { decodeMutations } from "../../log/mutation-codec.ts";
-import { missingEnd, readLogEnd } from "../../log/segments/log-end.ts";
+import { describeMissingLogEnd, readLogEnd } from "../../log/segments/log-end.ts";
 import { verifySegments } from "../../log/segments/verify-segments.ts";
 import type { SegmentReport } from "../../log/segments/verify-segments.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -49,7 +49,7 @@ export async function inspectLog(disk: Disk, directory: string): Promise<LogRepo
     contents = emptyContents();
   }
   const lastIndex = segments.at(-1)?.lastIndex ?? 0;
-  const missing = missingEnd(await readLogEnd(disk, directory), {
+  const missing = describeMissingLogEnd(await readLogEnd(disk, directory), {
     directory,
     file: segments.at(-1)?.file ?? directory,
     index: lastIndex,

@@ -11,7 +11,12 @@ import {
   topicKey,
 } from "../../models/events/topics/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
-import { childKey, encodeNamespace, nextIdKey, TOP } from "../../models/namespaces/rows.ts";
+import {
+  childKey,
+  encodeNamespace,
+  nextIdKey,
+  ROOT_PARENT_ID,
+} from "../../models/namespaces/rows.ts";
 import { countersKey as seriesKey, databaseKey } from "../../models/series/catalog/catalog-rows.ts";
 import { rebuildCounters } from "./rebuild-counters.ts";
 
@@ -22,7 +27,7 @@ test("rebuildCounters() returns ids above those of all existing and deleted obje
     // This row's topic was deleted.
     [`${blocksPrefix(8, 0)}\0\0\0\0\0\0`, Buffer.of(0)],
     [groupKey(3, "g"), jsonValue({ id: 12 })],
-    [childKey(TOP, "shop"), encodeNamespace({ id: 2, isRemoved: false })],
+    [childKey(ROOT_PARENT_ID, "shop"), encodeNamespace({ id: 2, isRemoved: false })],
     // This row's namespace was deleted.
     [new Keyspace(5).header("k"), Buffer.of(0)],
     [databaseKey("s"), jsonValue({ id: 4, policies: [{ id: 6 }] })],

@@ -15,8 +15,8 @@ import {
   topicPrefix,
 } from "../../models/events/topics/rows.ts";
 import { rowKinds } from "../../models/keys/rows.ts";
-import { baseId, DATABASE_IDS_START } from "../../models/namespaces/databases.ts";
-import { childrenOf, decodeNamespace, nextIdKey } from "../../models/namespaces/rows.ts";
+import { baseNamespaceId, DATABASE_IDS_START } from "../../models/namespaces/databases.ts";
+import { childRowRange, decodeNamespace, nextIdKey } from "../../models/namespaces/rows.ts";
 import {
   countersKey as seriesKey,
   databasePrefix,
@@ -59,12 +59,13 @@ function seriesCounters(view: ReadView): Counters {
 }
 
 function newestNamespace(view: ReadView): number {
-  const prefix = childrenOf(0).start.slice(0, 2);
+  const prefix = childRowRange(0).start.slice(0, 2);
   let newest = 0;
   for (const kind of [rowKinds.header, "Z", scopedTopicPrefix]) {
     for (const end of [kind + keyU32(DATABASE_IDS_START), keyAfterPrefix(kind)]) {
       const [last] = view.range(kind, end, { reverse: true, limit: 1 });
-      if (last !== undefined) newest = Math.max(newest, baseId(readKeyU32(last[0], kind.length)));
+      if (last !== undefined)
+        newest = Math.max(newest, baseNamespaceId(readKeyU32(last[0], kind.length)));
     }
   }
   for (const [, value] of view.range(prefix, keyAfterPrefix(prefix))) {

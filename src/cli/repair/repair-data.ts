@@ -13,14 +13,14 @@
  */
 import { nodeFile } from "../../cluster/node-file.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { cutLog, planCut } from "../../log/segments/cut-log.ts";
-import type { LogCut } from "../../log/segments/cut-log.ts";
+import { truncateLog, planLogTruncation } from "../../log/segments/cut-log.ts";
+import type { LogTruncationPlan } from "../../log/segments/cut-log.ts";
 import { refuseUnfinishedCopy } from "../../engine/backup/unfinished-copy.ts";
 import { acceptLogEnd, readLocalLogState } from "../../sharding/links/log-ends.ts";
 import { readShardIdentity, storedShardCount } from "../../engine/layout/rows.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { findKeysFaults } from "../../models/keys/check-keys.ts";
-import { collectionIds } from "../../models/keys/collection-ids.ts";
+import { createCollectionIdGenerator } from "../../models/keys/collection-ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
@@ -141,7 +141,7 @@ class DataRepair implements RepairReport {
   /** Returns whether the log can be opened now. */
   async #repairLog(directory: string, appliedIndex: number): Promise<boolean> {
     const { disk, random } = this.#parts;
-    const found = await planCut(disk, directory, appliedIndex);
+    const found = await planLogTruncation(disk, directory, appliedIndex);
     const node = nodeFile(disk, this.#dataDir);
     const hasLog = (await findLogDirectory(disk, this.#dataDir)) !== undefined;
     // A cluster node with an empty store has nothing to truncate, but may still lose records that
@@ -150,7 +150,8 @@ class DataRepair implements RepairReport {
     if (loss === undefined) return true;
     if (loss.lost !== undefined) this.lost.push(lossText(loss));
     if (loss.lost !== undefined && !this.#acceptLoss) return false;
-    if (found !== undefined) await cutLog(disk, { directory, cut: { ...found, ...loss }, random });
+    if (found !== undefined)
+      await truncateLog(disk, { directory, cut: { ...found, ...loss }, random });
     await node.remove();
     if (loss.lost === undefined) this.repaired.push(`${loss.reason}: the store has all of it`);
     return true;
@@ -195,7 +196,7 @@ class DataRepair implements RepairReport {
     const losses = faults.filter(({ isLoss }) => isLoss === true);
     for (const { problem } of losses) this.lost.push(problem);
     if (losses.length > 0 && !this.#acceptLoss) return;
-    const newId = collectionIds(this.#parts.clock, this.#parts.random);
+    const newId = createCollectionIdGenerator(this.#parts.clock, this.#parts.random);
     // Apply the repairs one at a time. After an interruption, the finished repairs remain and the
     // next run finds the rest.
     for (const { problem, steps, isLoss } of faults) {
@@ -209,7 +210,7 @@ class DataRepair implements RepairReport {
  * Describes the records that a node loses by leaving its cluster. Its log is in NATS and not
  * damaged, so only the operator can decide to abandon it.
  */
-function lossOfNode(appliedIndex: number): Pick<LogCut, "reason" | "lost"> {
+function lossOfNode(appliedIndex: number): Pick<LogTruncationPlan, "reason" | "lost"> {
   const lost = { first: appliedIndex + 1, last: undefined };
   const reason =
     "they are in the log of the cluster, which this directory leaves. While NATS has the " +
@@ -217,7 +218,7 @@ function lossOfNode(appliedIndex: number): Pick<LogCut, "reason" | "lost"> {
   return { lost, reason };
 }
 
-function lossText({ reason, lost }: Pick<LogCut, "reason" | "lost">): string {
+function lossText({ reason, lost }: Pick<LogTruncationPlan, "reason" | "lost">): string {
   if (lost === undefined) return reason;
   const { first, last } = lost;
   return `Records ${first} to ${last ?? "the end, if there were any"}: ${reason}`;

@@ -7,7 +7,7 @@ import { runShards } from "../../../test/support/linked-shards.ts";
 import { keyOn, plantDuplicates } from "../../../test/support/spread-buckets.ts";
 import { must } from "../../base/assert.ts";
 import { hashedKey } from "../../models/documents/placement.ts";
-import { globalId } from "../../models/namespaces/rows.ts";
+import { globalNamespaceId } from "../../models/namespaces/rows.ts";
 import { openEmbedded } from "../../sharding/open-embedded.ts";
 import { realParts } from "./real-parts.ts";
 import { repairDuplicateIds } from "./repair-duplicate-ids.ts";
@@ -23,7 +23,10 @@ test("open() lists all duplicate ids, and repair sets them aside without a loss"
     for (const name of ["a", "b"]) await meta.bucket(name).createIndex({ k: 1 });
     await shards.spreadOver(3);
     for (const name of ["a", "b"]) {
-      await must(shards.documents.placer).divide({ namespaceId: globalId, name }, hashedKey(["k"]));
+      await must(shards.documents.placer).divide(
+        { namespaceId: globalNamespaceId, name },
+        hashedKey(["k"]),
+      );
     }
     await plantDuplicates(engines, "a", ids);
     await plantDuplicates(engines.slice(0, 2), "b", [7]);

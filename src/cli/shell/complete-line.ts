@@ -24,7 +24,7 @@ import { queryWords, statementOf } from "./statement.ts";
 import { formats } from "./formats.ts";
 import { tokensOf, typedAs } from "./tokens.ts";
 import { words } from "./words.ts";
-import { townOf } from "../../base/time-zone.ts";
+import { cityOfTimeZone } from "../../base/time-zone.ts";
 
 const CANDIDATES_MAX = 400;
 
@@ -110,7 +110,7 @@ async function afterShellCommand(
   if (name === "\\x" || name === "\\t") return ["on", "off"];
   if (name === "\\tz") {
     const zones = ["UTC", ...Intl.supportedValuesOf("timeZone")];
-    return begun === "" ? [] : [...zones, ...zones.map(townOf)];
+    return begun === "" ? [] : [...zones, ...zones.map(cityOfTimeZone)];
   }
   if (name !== "\\i") return [];
   const folder = begun.slice(0, begun.lastIndexOf("/") + 1);

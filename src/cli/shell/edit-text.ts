@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { plainText } from "../../base/plain-text.ts";
+import { decodeUserText } from "../../base/plain-text.ts";
 import { currentPlatform } from "../../ports/platform.ts";
 import { wrongUse } from "./failures.ts";
 import type { Session } from "./session.ts";
@@ -30,7 +30,7 @@ export async function editText({ machine, keyboard }: Session, text: string): Pr
     const [status] = (await once(child, "exit")) as [number | null];
     if (status !== 0)
       throw wrongUse(`${editor} failed, so nothing was run; set EDITOR to use another editor`);
-    return plainText(await readFile(file), "What was edited");
+    return decodeUserText(await readFile(file), "What was edited");
   } finally {
     await rm(folder, { recursive: true, force: true });
   }

@@ -13,7 +13,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join } from "node:path";
-import { systemCode } from "../../base/any-realm.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
 import type { Machine } from "./machine.ts";
 import { withoutComment } from "./statement.ts";
 
@@ -99,7 +99,7 @@ export class History {
       if (path !== undefined) use(path);
     } catch (error) {
       this.#file = undefined;
-      this.#warn(`The history is not kept: cannot use ${path}: ${systemCode(error) ?? error}`);
+      this.#warn(`The history is not kept: cannot use ${path}: ${systemErrorCode(error) ?? error}`);
     }
   }
 }

@@ -4,7 +4,7 @@
  */
 import { isError } from "../../base/any-realm.ts";
 import { unreachable } from "../../base/assert.ts";
-import { nearestName, slipFor } from "../../base/nearest-name.ts";
+import { nearestName, correctObviousTypo } from "../../base/nearest-name.ts";
 import { sourceBytes, unpacked } from "../transfer/source-bytes.ts";
 import { sourceText } from "../transfer/source-text.ts";
 import { commandsIn } from "./commands-in.ts";
@@ -173,6 +173,6 @@ async function meantCommand(run: Run, name: string): Promise<string | undefined>
   const letters = (text: string): string => Array.from(text.toLowerCase()).sort().join("");
   // Match short names more strictly. Most short Redis commands are two edits away from another
   // name, such as LPUSH and FLUSH.
-  const near = name.length > 5 ? nearestName(name, known) : slipFor(name, known);
+  const near = name.length > 5 ? nearestName(name, known) : correctObviousTypo(name, known);
   return known.find((each) => letters(each) === letters(name)) ?? near;
 }

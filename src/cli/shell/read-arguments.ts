@@ -11,7 +11,7 @@
  * intended.
  */
 import { isUtf8 } from "node:buffer";
-import { abbreviate, invalid } from "../../base/invalid-argument.ts";
+import { abbreviate, invalidField } from "../../base/invalid-argument.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
 import { parseSize } from "../../server/config/units.ts";
 import { Arguments } from "./arguments.ts";
@@ -191,11 +191,11 @@ export class ArgumentReader {
     const { kind = "text", choices } = parameterOf(name);
     let text = textOf(name, token);
     if (choices !== undefined && !choices.includes(text)) {
-      throw invalid(name, text, choices.join(" or ") + suggestion(nearestName(text, choices)));
+      throw invalidField(name, text, choices.join(" or ") + suggestion(nearestName(text, choices)));
     }
     if (kind === "text") {
       // Reject an empty value, so that an unset variable in a script cannot widen a filter.
-      if (text === "") throw invalid(name, text, "at least one character");
+      if (text === "") throw invalidField(name, text, "at least one character");
       return token;
     }
     const { expected, hasSeveralTokens, read } = numberKinds[kind];
@@ -208,7 +208,7 @@ export class ArgumentReader {
       this.#tokens.pop();
     }
     const value = read(text, this.#moment);
-    if (value === undefined) throw invalid(name, text, expected);
+    if (value === undefined) throw invalidField(name, text, expected);
     return value;
   }
 
@@ -241,7 +241,7 @@ function isNear(keyword: string, typed: string): boolean {
 }
 
 function textOf(name: string, { bytes, text }: Token): string {
-  if (!isUtf8(bytes)) throw invalid(name, text, "UTF-8");
+  if (!isUtf8(bytes)) throw invalidField(name, text, "UTF-8");
   return text;
 }
 

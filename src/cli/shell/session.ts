@@ -5,8 +5,8 @@
 import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { systemCode } from "../../base/any-realm.ts";
-import { plainText } from "../../base/plain-text.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
+import { decodeUserText } from "../../base/plain-text.ts";
 import { loginOf } from "../http-target.ts";
 import { Interrupted, ReadEnough, Refusal, wrongUse } from "./failures.ts";
 import type { Format } from "./formats.ts";
@@ -192,8 +192,8 @@ export class Run implements View {
 
 function passwordIn(file: string): string {
   try {
-    return plainText(readFileSync(file), "The password").split(/\r?\n/, 1)[0] ?? "";
+    return decodeUserText(readFileSync(file), "The password").split(/\r?\n/, 1)[0] ?? "";
   } catch (error) {
-    throw wrongUse(`Cannot read the password in ${file}: ${systemCode(error) ?? "not UTF-8"}`);
+    throw wrongUse(`Cannot read the password in ${file}: ${systemErrorCode(error) ?? "not UTF-8"}`);
   }
 }

@@ -2,7 +2,7 @@
  * Defines the meta-commands, which control the shell itself. Most start with a backslash, so they
  * cannot conflict with server commands.
  */
-import { invalid, oneOfNames } from "../../base/invalid-argument.ts";
+import { invalidField, describeValidNames } from "../../base/invalid-argument.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { Refusal, suggestion, wrongUse } from "./failures.ts";
 import { help } from "./help.ts";
@@ -41,7 +41,8 @@ export const shellCommands: readonly ShellCommand[] = [
     summary: "Set the output format",
     run({ session, screen }, rest) {
       const format = rest === "" ? session.format : formats.find((each) => each === rest);
-      if (format === undefined) throw invalid("format", rest, oneOfNames(rest, formats));
+      if (format === undefined)
+        throw invalidField("format", rest, describeValidNames(rest, formats));
       session.format = format;
       screen.tell(`Results are written as ${format}`);
     },
@@ -135,7 +136,7 @@ async function use(run: Run, rest: string): Promise<void> {
 function switched(rest: string, isOn: boolean): boolean {
   if (rest === "") return !isOn;
   if (rest === "on" || rest === "off") return rest === "on";
-  throw invalid("value", rest, "on or off");
+  throw invalidField("value", rest, "on or off");
 }
 
 function unquoted(text: string): string {

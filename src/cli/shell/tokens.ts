@@ -7,8 +7,8 @@
  * A quote may open inside a token (name="a b"), and the closing quote ends the token. Unlike in
  * redis-cli, a JSON object or array needs no quotes and is kept verbatim.
  */
-import { parsePart } from "../../base/plain-json.ts";
-import { placeIn } from "../../base/plain-text.ts";
+import { parseJsonFragment } from "../../base/plain-json.ts";
+import { formatLineAndColumn } from "../../base/plain-text.ts";
 import { splitWords } from "../../protocols/resp/parser.ts";
 import { wrongUse } from "./failures.ts";
 
@@ -35,7 +35,8 @@ export function tokensOf(line: string): Token[] {
     const typed = json ?? line.slice(at, endOfToken(line, at));
     const [bytes] =
       json === undefined ? (splitWords(Buffer.from(typed)) ?? []) : [Buffer.from(json)];
-    if (bytes === undefined) throw wrongUse(`The quote in ${placeIn(line, at)} is not closed`);
+    if (bytes === undefined)
+      throw wrongUse(`The quote in ${formatLineAndColumn(line, at)} is not closed`);
     tokens.push({ bytes, text: bytes.toString(), isQuoted: /^["']/.test(typed) });
     at += typed.length;
   }
@@ -61,7 +62,7 @@ function endOfToken(line: string, from: number): number {
     if (char !== '"' && char !== "'") continue;
     const end = endOfQuote(line, at);
     if (end >= line.length || blanks.includes(line.charAt(end))) return end;
-    const place = placeIn(line, end - 1);
+    const place = formatLineAndColumn(line, end - 1);
     throw wrongUse(`The closing quote in ${place} must be followed by a blank`);
   }
   return line.length;
@@ -85,7 +86,7 @@ function jsonAt(line: string, from: number): string | undefined {
   if (end < line.length && !blanks.includes(line.charAt(end))) return undefined;
   const text = line.slice(from, end);
   try {
-    parsePart(text, "What is in brackets", (_, at) => placeIn(line, from + at));
+    parseJsonFragment(text, "What is in brackets", (_, at) => formatLineAndColumn(line, from + at));
     return text;
   } catch (error) {
     if (isMeant) throw error;

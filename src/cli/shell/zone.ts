@@ -5,7 +5,7 @@
 import { must } from "../../base/assert.ts";
 import { DAY_MS } from "../../base/calendar.ts";
 import { nearestName } from "../../base/nearest-name.ts";
-import { namedZone, timeOfLocal, townOf } from "../../base/time-zone.ts";
+import { findTimeZone, localTimeToInstant, cityOfTimeZone } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { suggestion, wrongUse } from "./failures.ts";
 
@@ -26,13 +26,15 @@ export class Zone {
     const given = text.trim().replaceAll(" ", "_");
     const zones = Intl.supportedValuesOf("timeZone");
     const found = zones.find((zone) => {
-      return [zone, townOf(zone)].some((name) => name.toLowerCase() === given.toLowerCase());
+      return [zone, cityOfTimeZone(zone)].some(
+        (name) => name.toLowerCase() === given.toLowerCase(),
+      );
     });
     if (found !== undefined) return new Zone(found);
     if (/^(?:utc|gmt|z)$/i.test(given)) return new Zone("UTC");
     // Abbreviations are rejected because they mislead: BST resolves to Bangladesh, not Britain.
-    if (given.includes("/") && namedZone(given) !== undefined) return new Zone(given);
-    const meant = suggestion(nearestName(townOf(given), zones.map(townOf)));
+    if (given.includes("/") && findTimeZone(given) !== undefined) return new Zone(given);
+    const meant = suggestion(nearestName(cityOfTimeZone(given), zones.map(cityOfTimeZone)));
     throw wrongUse(
       `Invalid zone ${text}: expected one such as Europe/Berlin, Tokyo or UTC${meant}`,
     );
@@ -42,26 +44,26 @@ export class Zone {
     if (this.#name !== undefined) return this.#name;
     // If TZ is invalid, Node reports no zone or an unusable one, so fall back to UTC.
     const own: string | undefined = new Intl.DateTimeFormat().resolvedOptions().timeZone;
-    this.#name = own !== undefined && namedZone(own) !== undefined ? own : "UTC";
+    this.#name = own !== undefined && findTimeZone(own) !== undefined ? own : "UTC";
     return this.#name;
   }
 
   /** The city part of the zone's name, such as "Berlin". */
   get town(): string {
-    return townOf(this.name).replaceAll("_", " ");
+    return cityOfTimeZone(this.name).replaceAll("_", " ");
   }
 
   get rules(): TimeZone {
-    return (this.#rules ??= must(namedZone(this.name)));
+    return (this.#rules ??= must(findTimeZone(this.name)));
   }
 
   wallOf(time: number): number {
     return time + this.rules.offsetAt(time);
   }
 
-  /** The inverse of wallOf(): see timeOfLocal(). */
+  /** The inverse of wallOf(): see localTimeToInstant(). */
   timeOf(wall: number): number {
-    return timeOfLocal(this.rules, wall);
+    return localTimeToInstant(this.rules, wall);
   }
 
   /** The wall time at which the day of `time` begins. */

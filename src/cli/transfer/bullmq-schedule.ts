@@ -6,7 +6,7 @@
 import { createHash } from "node:crypto";
 import { isCronosError } from "../../base/errors.ts";
 import { keyU48Max } from "../../base/key.ts";
-import { orUndefined } from "../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { checkCronRule, nextInstant } from "../../models/events/schedules/cron.ts";
 import type { CronRule } from "../../models/events/schedules/cron.ts";
 import { parseIntervalRule } from "../../models/events/schedules/every-line.ts";
@@ -43,7 +43,7 @@ export interface Repeater {
 }
 
 export function optionsOf(fields: Fields | undefined): JobOptions {
-  return orUndefined(() => JSON.parse(fields?.get("opts") ?? "{}") as JobOptions | null) ?? {};
+  return tryOrUndefined(() => JSON.parse(fields?.get("opts") ?? "{}") as JobOptions | null) ?? {};
 }
 
 /** The time between the planned run of a `{ repeat: { every } }` job and its due time. */

@@ -5,8 +5,8 @@
  *   2024-01-31 10:30:00.5+01:00    2024/01/31    31.01.2024 10:30    31 Jan 2024    Jan 31, 2024
  *   31/01/2024 or 1/31/2024 1:05 PM, if the order of day and month is known
  */
-import { DAY_MS, daysInMonth, daysOf } from "../../base/calendar.ts";
-import { timeOfLocal } from "../../base/time-zone.ts";
+import { DAY_MS, daysInMonth, dateToEpochDays } from "../../base/calendar.ts";
+import { localTimeToInstant } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { BsonDate } from "../../bson/types.ts";
 import type { Conversion } from "./conversions.ts";
@@ -160,7 +160,7 @@ function instant(
   if (month < 1 || month > 12 || day < 1 || day > daysInMonth(year, month)) return undefined;
   const nanos = Number(fraction.padEnd(9, "0"));
   const ofDay = ((hour * 60 + Number(minutes)) * 60 + Number(seconds)) * 1000;
-  const wall = daysOf({ year, month, day }) * DAY_MS + ofDay + Math.floor(nanos / 1e6);
+  const wall = dateToEpochDays({ year, month, day }) * DAY_MS + ofDay + Math.floor(nanos / 1e6);
   const ns = nanos % 1e6;
   if (offset === undefined) {
     if (timeZone !== undefined) return inZone({ ms: wall, ns }, timeZone);
@@ -180,7 +180,7 @@ export function offsetMs(text: string): number | undefined {
 
 /** Converts a wall-clock time in `timeZone` to an instant. */
 export function inZone({ ms: wall, ns }: Instant, timeZone: TimeZone): CellDate {
-  const ms = timeOfLocal(timeZone, wall);
+  const ms = localTimeToInstant(timeZone, wall);
   const date = { ms, ns, hasZone: false };
   if (ms + timeZone.offsetAt(ms) !== wall) return { ...date, conversions: ["skippedHour"] };
   const later = wall - timeZone.offsetAt(ms + DAY_MS);

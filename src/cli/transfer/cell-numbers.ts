@@ -2,7 +2,7 @@
  * Parses numbers in table cells, which may have a decimal point or comma and thousands separators.
  */
 import { parseDecimal } from "../../bson/decimal-text.ts";
-import { numberIn } from "../../bson/json-parser.ts";
+import { parseJsonNumber } from "../../bson/json-parser.ts";
 import type { BsonValue } from "../../bson/types.ts";
 
 export interface WrittenNumber {
@@ -79,11 +79,11 @@ export function hasTrailingZeros({ fraction, hasExponent }: WrittenNumber): bool
 /** Converts the number to an integer or a float, or to a decimal if a float would lose digits. */
 export function numberValue(number: WrittenNumber): BsonValue {
   const { digits } = number;
-  if (isInteger(number)) return numberIn(digits);
+  if (isInteger(number)) return parseJsonNumber(digits);
   if (!fitsFloat(digits)) return parseDecimal(digits) ?? Number(digits);
   // Spreadsheets shorten integers to 1E+05.
   const isShortened = number.hasExponent && Number.isSafeInteger(Number(digits));
-  return numberIn(isShortened ? String(Number(digits)) : digits);
+  return parseJsonNumber(isShortened ? String(Number(digits)) : digits);
 }
 
 /**

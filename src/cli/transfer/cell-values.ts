@@ -2,7 +2,7 @@
  * Parses a single table cell into a typed value. Whether that value is used depends on the rest of
  * the column (see column-profile.ts).
  */
-import { orUndefined } from "../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -72,5 +72,5 @@ function jsonIn(text: string): CellReading {
   // Check the last character first, because parse errors are slow and many strings start with a
   // bracket.
   if (!/[\]}"]\s*$/.test(text.slice(-16))) return undefined;
-  return orUndefined(() => ({ value: parseExtendedJson(text) }));
+  return tryOrUndefined(() => ({ value: parseExtendedJson(text) }));
 }

@@ -1,7 +1,7 @@
 /** Converts cells to their column's type, and counts the values that the conversion changes. */
 import { CronosError } from "../../base/errors.ts";
 import { parseDecimal } from "../../bson/decimal-text.ts";
-import { BsonDate, doubleOf } from "../../bson/types.ts";
+import { BsonDate, toBsonDouble } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { dateInDigits, ExactDate, inZone, readDate } from "./cell-dates.ts";
 import type { CellDate } from "./cell-dates.ts";
@@ -160,7 +160,7 @@ function typedValue(
   }
   if (!Number.isFinite(Number(digits))) return undefined;
   if (!fitsFloat(digits)) count(name, "rounded", cell);
-  return doubleOf(Number(digits));
+  return toBsonDouble(Number(digits));
 }
 
 /**

@@ -3,7 +3,7 @@
  * schedulers.
  */
 import { CronosError } from "../../base/errors.ts";
-import { orUndefined } from "../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { BullmqQueue } from "./bullmq-queue.ts";
 import type { Added, BullJob, RepeatOptions } from "./bullmq-queue.ts";
 import { RedisNodes } from "./redis-nodes.ts";
@@ -196,7 +196,7 @@ function jobOf(
 }
 
 function asJson(text: string): string {
-  const isJson = orUndefined((): unknown => JSON.parse(text)) !== undefined;
+  const isJson = tryOrUndefined((): unknown => JSON.parse(text)) !== undefined;
   return isJson ? text : JSON.stringify(text);
 }
 

@@ -5,7 +5,7 @@ import fc from "fast-check";
 import { rounds, seeds } from "../../../test/support/torture.ts";
 import { parseDecimal } from "../../bson/decimal-text.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
-import { BsonDate, doubleOf } from "../../bson/types.ts";
+import { BsonDate, toBsonDouble } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { needsMark } from "./cell-marks.ts";
 import { csvSource } from "./csv-source.ts";
@@ -21,9 +21,9 @@ const values: fc.Arbitrary<BsonValue> = fc.oneof(
   fc.integer(),
   fc.constantFrom("12.50", "3.99", "-1.00", "1.250", "1.5").map((text) => parseDecimal(text) ?? 0),
   fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n),
-  fc.double().map(doubleOf),
+  fc.double().map(toBsonDouble),
   fc.date({ noInvalidDate: true }).map((date) => new BsonDate(date.getTime())),
-  fc.array(fc.oneof(texts, fc.double().map(doubleOf)), { maxLength: 2 }),
+  fc.array(fc.oneof(texts, fc.double().map(toBsonDouble)), { maxLength: 2 }),
 );
 
 async function isSameAfterImport(rows: readonly (readonly [BsonValue, BsonValue])[]) {

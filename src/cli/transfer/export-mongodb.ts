@@ -11,7 +11,7 @@ import { mkdir, readdir, rename, rm, writeFile } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { pipeline } from "node:stream/promises";
 import type { Db, MongoClient } from "mongodb";
-import { systemCode } from "../../base/any-realm.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import { copyCollection } from "./copy-collection.ts";
@@ -92,7 +92,7 @@ async function writeFolder(
     await rename(partial, folder);
   } catch (cause) {
     await rm(partial, { recursive: true, force: true }).catch(() => {});
-    const code = isCronosError(cause) ? undefined : systemCode(cause);
+    const code = isCronosError(cause) ? undefined : systemErrorCode(cause);
     if (code === undefined) throw cause;
     throw new CronosError("INVALID_ARGUMENT", `Cannot write ${folder}: ${code}`, { cause });
   }

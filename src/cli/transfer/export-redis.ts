@@ -3,7 +3,7 @@
  * running Redis.
  */
 import { CronosError } from "../../base/errors.ts";
-import { DATABASES } from "../../models/namespaces/databases.ts";
+import { DATABASE_COUNT } from "../../models/namespaces/databases.ts";
 import { RespError } from "../reply-reader.ts";
 import { withOutput } from "./output.ts";
 import { readRedis } from "./read-redis.ts";
@@ -30,7 +30,7 @@ export async function exportRedis(
     throw new CronosError("INVALID_ARGUMENT", text);
   }
   const from = await openOwnResp(given, { createsNamespace: false });
-  const keys = keysOf(from, database === undefined ? DATABASES : 1, tally);
+  const keys = keysOf(from, database === undefined ? DATABASE_COUNT : 1, tally);
   let to: RedisNodes | undefined;
   try {
     if (database !== undefined && database > 0 && given.namespace === undefined) {

@@ -3,7 +3,7 @@
  * documents or points.
  */
 import { CronosError } from "../../base/errors.ts";
-import { fixedZone } from "../../base/time-zone.ts";
+import { fixedOffsetZone } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { printExtendedValue } from "../../bson/extended-json.ts";
 import { Zone } from "../shell/zone.ts";
@@ -216,7 +216,7 @@ function placeOf({ bucket, series }: RowsGiven): MeasurementPlace | undefined {
 function zoneOf(name: string | undefined): TimeZone | undefined {
   if (name === undefined) return undefined;
   const ahead = offsetMs(name);
-  return ahead === undefined ? Zone.named(name).rules : fixedZone(ahead);
+  return ahead === undefined ? Zone.named(name).rules : fixedOffsetZone(ahead);
 }
 
 function typesOf(text = ""): Types {

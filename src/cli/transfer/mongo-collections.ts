@@ -5,9 +5,9 @@ import { readdir, stat } from "node:fs/promises";
 import { basename, join, resolve } from "node:path";
 import { MongoServerError } from "mongodb";
 import type { Collection, Db, MongoClient } from "mongodb";
-import { systemCode } from "../../base/any-realm.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { orUndefined } from "../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { checkDocument, readField } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
@@ -198,7 +198,7 @@ const collectionFile = /^(.+)\.(bson|metadata\.json)(?:\.gz)?$/;
 
 /** Decodes a file name. mongodump URL-encodes collection names, but old versions did not. */
 function nameOf(encoded: string): string {
-  return orUndefined(() => decodeURIComponent(encoded.replaceAll("+", " "))) ?? encoded;
+  return tryOrUndefined(() => decodeURIComponent(encoded.replaceAll("+", " "))) ?? encoded;
 }
 
 async function entriesOf(folder: string) {
@@ -206,7 +206,7 @@ async function entriesOf(folder: string) {
     const entries = await readdir(folder, { withFileTypes: true });
     return entries.toSorted((a, b) => (a.name < b.name ? -1 : 1));
   } catch (error) {
-    if (systemCode(error) === undefined) throw error;
+    if (systemErrorCode(error) === undefined) throw error;
     throw noDump(folder);
   }
 }

@@ -8,7 +8,7 @@ import { rename, rm } from "node:fs/promises";
 import type { Writable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { systemCode } from "../../base/any-realm.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
 
 const PART_CHARACTERS = 64 * 1024;
 
@@ -31,7 +31,7 @@ export async function withOutput(
   } catch (cause) {
     stream.destroy();
     await rm(partial, { force: true });
-    const code = isCronosError(cause) ? undefined : systemCode(cause);
+    const code = isCronosError(cause) ? undefined : systemErrorCode(cause);
     if (code === undefined) throw cause;
     throw new CronosError("INVALID_ARGUMENT", `Cannot write ${file}: ${code}`, { cause });
   }

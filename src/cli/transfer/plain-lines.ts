@@ -3,7 +3,7 @@
  * Unlike source-text.ts, it does not decode input that is already UTF-8.
  */
 import { TextDecoder } from "node:util";
-import { utf16Of } from "../../base/plain-text.ts";
+import { detectUtf16 } from "../../base/plain-text.ts";
 
 const mark = Buffer.from("\ufeff");
 const lineFeed = 0x0a;
@@ -17,7 +17,7 @@ export async function* plainLines(
   let isFirst = true;
   for await (let part of parts) {
     if (isFirst) {
-      const wide = utf16Of(part.subarray(0, part.length - (part.length % 2)));
+      const wide = detectUtf16(part.subarray(0, part.length - (part.length % 2)));
       if (wide !== undefined) decoder = new TextDecoder(wide);
       else if (mark.equals(part.subarray(0, mark.length))) part = part.subarray(mark.length);
       isFirst = false;

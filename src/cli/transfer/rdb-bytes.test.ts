@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { unpackedLzf } from "../../models/keys/rdb/rdb-input.ts";
+import { decompressLzf } from "../../models/keys/rdb/rdb-input.ts";
 import { RdbBytes } from "./rdb-bytes.ts";
 
 function bytesOf(...parts: readonly (readonly number[])[]): RdbBytes {
@@ -23,7 +23,7 @@ test("RdbBytes reads lengths of all sizes, and integer-encoded and compressed st
   await assert.rejects(texts.text(), /it ends too early/);
 });
 
-test("unpackedLzf() rejects out-of-range back-references and a wrong size", () => {
-  assert.throws(() => unpackedLzf(Buffer.from([0x20, 0x09]), 3), /a packed text is wrong/);
-  assert.throws(() => unpackedLzf(Buffer.from([0, 0x61]), 2), /a packed text is wrong/);
+test("decompressLzf() rejects out-of-range back-references and a wrong size", () => {
+  assert.throws(() => decompressLzf(Buffer.from([0x20, 0x09]), 3), /a packed text is wrong/);
+  assert.throws(() => decompressLzf(Buffer.from([0, 0x61]), 2), /a packed text is wrong/);
 });

@@ -1,8 +1,8 @@
 /** Reads the numbers, strings and lengths of a Redis RDB file from a stream of chunks. */
 import { CronosError } from "../../base/errors.ts";
 import { Crc64 } from "../../models/keys/rdb/crc64.ts";
-import { damaged, RdbInput, TEXT_BYTES_MAX } from "../../models/keys/rdb/rdb-input.ts";
-import type { Reading } from "../../models/keys/rdb/rdb-input.ts";
+import { invalidDumpError, RdbInput, TEXT_BYTES_MAX } from "../../models/keys/rdb/rdb-input.ts";
+import type { RdbReader } from "../../models/keys/rdb/rdb-input.ts";
 import { bytesOfPart } from "../../models/keys/rdb/value-parts.ts";
 import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
 import { PIECE_BYTES, PIECE_PARTS } from "./redis-keys.ts";
@@ -19,14 +19,14 @@ export class RdbBytes {
   }
 
   async bytes(count: number): Promise<Buffer> {
-    if (count > TEXT_BYTES_MAX) throw damaged(`it has a text of ${count} bytes`);
+    if (count > TEXT_BYTES_MAX) throw invalidDumpError(`it has a text of ${count} bytes`);
     const held: Buffer[] = [];
     let missing = count;
     while (this.#part.length - this.#at < missing) {
       held.push(this.#part.subarray(this.#at));
       missing -= this.#part.length - this.#at;
       const { value, done } = await this.#parts.next();
-      if (done === true) throw damaged("it ends too early");
+      if (done === true) throw invalidDumpError("it ends too early");
       this.#crc.add(this.#part);
       this.#part = value;
       this.#at = 0;
@@ -42,7 +42,9 @@ export class RdbBytes {
     const expected = this.#crc.bytes;
     const found = await this.bytes(8);
     if (found.equals(expected) || found.every((byte) => byte === 0)) return;
-    throw damaged("its checksum is wrong, so keys that were written may have wrong values");
+    throw invalidDumpError(
+      "its checksum is wrong, so keys that were written may have wrong values",
+    );
   }
 
   /**
@@ -57,7 +59,7 @@ export class RdbBytes {
       rest += value.toString("latin1", 0, 41);
     }
     if (/^[*#]/.test(rest)) throw hasCommands();
-    if (!/^(?:[\da-f]{40})?$/.test(rest)) throw damaged("it has bytes after its end");
+    if (!/^(?:[\da-f]{40})?$/.test(rest)) throw invalidDumpError("it has bytes after its end");
   }
 
   async byte(): Promise<number> {
@@ -75,7 +77,7 @@ export class RdbBytes {
   }
 
   /** Yields the elements of a value in batches, bounded by PIECE_PARTS and PIECE_BYTES. */
-  async *value(read: (input: RdbInput) => Reading<void, ValuePart>): AsyncGenerator<ValuePart[]> {
+  async *value(read: (input: RdbInput) => RdbReader<void, ValuePart>): AsyncGenerator<ValuePart[]> {
     const reading = read(this.#input);
     let parts: ValuePart[] = [];
     let bytes = 0;
@@ -96,7 +98,7 @@ export class RdbBytes {
     if (parts.length > 0) yield parts;
   }
 
-  async #read<T>(reading: Reading<T>): Promise<T> {
+  async #read<T>(reading: RdbReader<T>): Promise<T> {
     let step = reading.next();
     while (step.done !== true) step = reading.next(await this.bytes(step.value));
     return step.value;

@@ -4,8 +4,8 @@
  * after a value of an unknown type.
  */
 import { CronosError } from "../../base/errors.ts";
-import { damaged } from "../../models/keys/rdb/rdb-input.ts";
-import { newStreamTypes, readStream } from "../../models/keys/rdb/read-stream.ts";
+import { invalidDumpError } from "../../models/keys/rdb/rdb-input.ts";
+import { redis8StreamTypes, readStream } from "../../models/keys/rdb/read-stream.ts";
 import { valueReaders } from "../../models/keys/rdb/read-value.ts";
 import { hasCommands, RdbBytes } from "./rdb-bytes.ts";
 import { EXPIRING_FIELDS, isWantedDatabase, shownKey } from "./redis-keys.ts";
@@ -101,7 +101,7 @@ async function skipNote(from: RdbBytes, code: number): Promise<void> {
 
 function unknown(what: string): CronosError {
   const how = "load it into a server, and import from there: redis://host:6379";
-  return damaged(`${what}, which is unknown. If a newer version wrote it, ${how}`);
+  return invalidDumpError(`${what}, which is unknown. If a newer version wrote it, ${how}`);
 }
 
 /**
@@ -116,7 +116,7 @@ async function* readValue(
   const read = valueReaders[type];
   if (read !== undefined) yield* from.value(read);
   else if (isValkey && type > SHARED_TYPE_MAX) yield await skipValkeyValue(from, type);
-  else if (Object.values(newStreamTypes).includes(type)) {
+  else if (Object.values(redis8StreamTypes).includes(type)) {
     yield* from.value((input) => readStream(input, type));
   } else yield await skipValue(from, type);
 }
@@ -188,6 +188,6 @@ async function skipModule(from: RdbBytes): Promise<void> {
     else if (code === 3) await from.bytes(4);
     else if (code === 4) await from.bytes(8);
     else if (code === 5) await from.text();
-    else throw damaged(`a module has the unknown part ${code}`);
+    else throw invalidDumpError(`a module has the unknown part ${code}`);
   }
 }

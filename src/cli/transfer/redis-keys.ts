@@ -4,7 +4,7 @@
  */
 import { bytesOfPart } from "../../models/keys/rdb/value-parts.ts";
 import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
-import { DATABASES } from "../../models/namespaces/databases.ts";
+import { DATABASE_COUNT } from "../../models/namespaces/databases.ts";
 
 /** A key, or a piece of a large one. */
 export interface RedisKey {
@@ -35,7 +35,7 @@ export interface DatabaseStart {
  * CronosDB supports.
  */
 export function isWantedDatabase(database: number, wanted: number | undefined): boolean {
-  return wanted === undefined ? database < DATABASES : database === wanted;
+  return wanted === undefined ? database < DATABASE_COUNT : database === wanted;
 }
 
 export const EXPIRING_FIELDS = "a hash with fields that expire";

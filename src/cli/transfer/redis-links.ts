@@ -1,6 +1,10 @@
 /** Opens RESP connections to Redis and to CronosDB, for imports and exports of keys. */
 import { CronosError } from "../../base/errors.ts";
-import { basePath, databaseOfPath, DATABASES } from "../../models/namespaces/databases.ts";
+import {
+  baseNamespacePath,
+  databaseOfPath,
+  DATABASE_COUNT,
+} from "../../models/namespaces/databases.ts";
 import { shownTarget, targetUrl } from "../http-target.ts";
 import { RespLink } from "./resp-link.ts";
 import type { RespPlace } from "./resp-link.ts";
@@ -37,7 +41,7 @@ export function namedDatabase(place: string, given: RedisGiven): number | undefi
 
 /** A note for users who expect `--db` to select the database on both sides. */
 export function renumbered(from: number, to: number): string {
-  const other = `--namespace global..db${Math.min(Math.max(from, to), DATABASES - 1)}`;
+  const other = `--namespace global..db${Math.min(Math.max(from, to), DATABASE_COUNT - 1)}`;
   return `Database ${from} goes into database ${to}; ${other} selects another one in CronosDB`;
 }
 
@@ -66,7 +70,7 @@ export async function openOwnResp(
   if (namespace === undefined) return link;
   // Ignore errors, because the namespace may already exist. NAMESPACE USE reports any other
   // problem.
-  if (createsNamespace) await link.run([["NAMESPACE", "CREATE", basePath(namespace)]]);
+  if (createsNamespace) await link.run([["NAMESPACE", "CREATE", baseNamespacePath(namespace)]]);
   await link.askOrClose(["NAMESPACE", "USE", namespace]);
   return link;
 }

@@ -1,6 +1,6 @@
 /** Manages the connections to a Redis server, or to all primaries of a Redis Cluster. */
 import { must } from "../../base/assert.ts";
-import { keySlot, SLOTS } from "../../base/crc16.ts";
+import { keySlot, SLOT_COUNT } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
 import { targetUrl } from "../http-target.ts";
 import { openRedis, placeOf } from "./redis-links.ts";
@@ -81,8 +81,8 @@ export class RedisNodes {
     const ranges = await slotRanges(this.#seed);
     if (ranges === undefined) return void this.primaries.push(this.#seed);
     const count = ranges.reduce((sum, { from, to }) => sum + to - from + 1, 0);
-    if (count !== SLOTS) {
-      const text = `The Redis Cluster serves ${count} slots: expected all ${SLOTS}`;
+    if (count !== SLOT_COUNT) {
+      const text = `The Redis Cluster serves ${count} slots: expected all ${SLOT_COUNT}`;
       throw new CronosError("UNAVAILABLE", text);
     }
     this.layout = JSON.stringify(ranges);

@@ -2,9 +2,9 @@
  * Finds the columns that hold the timestamps of points, and parses them. The format is inferred
  * from the first rows.
  */
-import { DAY_MS, daysAt } from "../../base/calendar.ts";
+import { DAY_MS, localTimeToEpochDays } from "../../base/calendar.ts";
 import { CronosError } from "../../base/errors.ts";
-import { timeOfLocal, utc } from "../../base/time-zone.ts";
+import { localTimeToInstant, utc } from "../../base/time-zone.ts";
 import { printDecimal } from "../../bson/decimal-text.ts";
 import { printExtendedValue } from "../../bson/extended-json.ts";
 import { BsonDate, Decimal128, Double } from "../../bson/types.ts";
@@ -177,12 +177,12 @@ function isDay(value: BsonValue, hasDigits: boolean, { zone }: DateForm): boolea
  * saving time starts.
  */
 function startsDay(date: Instant, form: DateForm): boolean {
-  return timeOfLocal(form.zone ?? utc, midnightOf(date, form)) === date.ms;
+  return localTimeToInstant(form.zone ?? utc, midnightOf(date, form)) === date.ms;
 }
 
 /** The local time at which the day of an instant begins. */
 function midnightOf({ ms }: Instant, { zone = utc }: DateForm): number {
-  return daysAt(ms + zone.offsetAt(ms)) * DAY_MS;
+  return localTimeToEpochDays(ms + zone.offsetAt(ms)) * DAY_MS;
 }
 
 function digitsDate(value: BsonValue, { zone }: DateForm = {}): CellDate | undefined {

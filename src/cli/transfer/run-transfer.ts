@@ -1,7 +1,7 @@
 /** Runs an import or export, prints its summary and returns the exit status. */
 import { statSync } from "node:fs";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
-import { orUndefined } from "../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { exitCodes } from "../../server/exit-codes.ts";
 import { exitOnSignal } from "../exit-on-signal.ts";
 import { checkpointDirectory, CheckpointFile } from "./checkpoint-file.ts";
@@ -78,7 +78,7 @@ function ownParts() {
 
 function isPipe(source: string): boolean {
   if (source === "-") return true;
-  const found = orUndefined(() => statSync(source));
+  const found = tryOrUndefined(() => statSync(source));
   return found !== undefined && !found.isFile() && !found.isDirectory();
 }
 

@@ -6,7 +6,7 @@
  * environment. It sends only the credentials that it is given.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import { systemCode } from "../../base/any-realm.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { backoffMs } from "../../ports/backoff.ts";
 import { errorIn } from "../http-answer.ts";
@@ -81,7 +81,8 @@ export class ServerLink {
         await answer.text();
       } catch (error) {
         // A refused connection is not retried, because the address is probably wrong.
-        const isLost = error instanceof NoConnection && systemCode(error.cause) !== "ECONNREFUSED";
+        const isLost =
+          error instanceof NoConnection && systemErrorCode(error.cause) !== "ECONNREFUSED";
         if (isLast || !isLost) throw error;
       }
       await sleep(backoffMs(backoff, retries));

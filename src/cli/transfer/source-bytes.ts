@@ -4,7 +4,7 @@ import { stat } from "node:fs/promises";
 import type { Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { CronosError } from "../../base/errors.ts";
-import { isError, systemCode } from "../../base/any-realm.ts";
+import { isError, systemErrorCode } from "../../base/any-realm.ts";
 
 const PART_BYTES = 256 * 1024;
 
@@ -62,7 +62,7 @@ export async function* unpacked(
 }
 
 function readError(cause: unknown, name: string): unknown {
-  const code = systemCode(cause);
+  const code = systemErrorCode(cause);
   if (code === undefined) return cause;
   if (code === "ENOENT") return new CronosError("NOT_FOUND", `No file ${name}`, { cause });
   const reason = code.startsWith("Z_") ? "gzip data is damaged or cut" : code;

@@ -9,7 +9,7 @@
 import { isUtf8 } from "node:buffer";
 import { TextDecoder } from "node:util";
 import { CronosError } from "../../base/errors.ts";
-import { notUtf8, utf16Of } from "../../base/plain-text.ts";
+import { describeUtf8Error, detectUtf16 } from "../../base/plain-text.ts";
 import { shownCell } from "./conversions.ts";
 import { checkWestern } from "./legacy-encoding.ts";
 
@@ -73,7 +73,7 @@ function declaredDecoder(
     const text = "The input is a workbook, an archive or UTF-32: save it as text in UTF-8";
     throw new CronosError("INVALID_ARGUMENT", text);
   }
-  const wide = utf16Of(evenPart(first));
+  const wide = detectUtf16(evenPart(first));
   const isMarked = /^(?:fffe|feff)/.test(start);
   const given = encoding !== undefined && start.startsWith("efbbbf") ? "utf-8" : encoding;
   const name = isMarked ? wide : (given ?? wide);
@@ -160,6 +160,6 @@ function countLines(bytes: Buffer): number {
 }
 
 function notText(bytes: Buffer, line: number): CronosError {
-  const reason = notUtf8(bytes, line) ?? "it ends within a character";
+  const reason = describeUtf8Error(bytes, line) ?? "it ends within a character";
   return new CronosError("INVALID_ARGUMENT", `Text must be UTF-8, or say --encoding: ${reason}`);
 }

@@ -7,7 +7,7 @@ import type { Key } from "../../base/key.ts";
 import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
 import { bytesOfPart } from "../../models/keys/rdb/value-parts.ts";
 import type { StreamPart } from "../../models/keys/rdb/value-parts.ts";
-import { writeGroups, writeNode } from "../../models/keys/rdb/write-stream.ts";
+import { writeCountersAndGroups, writeStreamNode } from "../../models/keys/rdb/write-stream.ts";
 import type { DumpedGroup } from "../../models/keys/rdb/write-stream.ts";
 import { lowestId } from "../../models/keys/streams/stream-id.ts";
 import { BLOCK_ENTRIES } from "../../models/keys/streams/stream.ts";
@@ -45,13 +45,13 @@ export class StreamEncoder {
     if (this.#entries.length > 0) this.#endNode();
     const end = new RdbOutput();
     const entriesAdded = Math.max(this.#entriesAdded, this.#length);
-    writeGroups(end, { ...this.#ids, entriesAdded, length: this.#length }, this.#groups);
+    writeCountersAndGroups(end, { ...this.#ids, entriesAdded, length: this.#length }, this.#groups);
     return [new RdbOutput().length(this.#nodes.length).written, ...this.#nodes, end.written];
   }
 
   #endNode(): void {
     const out = new RdbOutput();
-    writeNode(out, this.#entries.splice(0));
+    writeStreamNode(out, this.#entries.splice(0));
     this.#nodes.push(out.written);
     this.#bytes = 0;
   }

@@ -6,7 +6,7 @@ import { randomUUID } from "node:crypto";
 import { closeSync, openSync, readSync, unlinkSync, writeSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { systemCode } from "../../base/any-realm.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 
 export class TemporaryFile {
@@ -25,7 +25,7 @@ export class TemporaryFile {
       }
       this.#size += bytes.length;
     } catch (cause) {
-      const what = `Cannot write a temporary file in ${tmpdir()}: ${systemCode(cause)}`;
+      const what = `Cannot write a temporary file in ${tmpdir()}: ${systemErrorCode(cause)}`;
       const text = `${what}; set TMPDIR to a directory with room for the input`;
       throw new CronosError("UNAVAILABLE", text, { cause });
     }

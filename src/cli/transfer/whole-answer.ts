@@ -5,7 +5,7 @@
  * JSON, and all but a statement's last chunk are marked as partial.
  */
 import { CronosError } from "../../base/errors.ts";
-import { orUndefined } from "../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 
 interface Table {
   readonly values?: readonly unknown[];
@@ -59,7 +59,7 @@ function joined(before: readonly Table[], next: readonly Table[]): readonly Tabl
 }
 
 function chunkOf(line: string, server: string): Chunk {
-  const chunk = orUndefined((): unknown => JSON.parse(line));
+  const chunk = tryOrUndefined((): unknown => JSON.parse(line));
   if (hasLists(chunk, ["results", "series", "values"])) return chunk as Chunk;
   const expected = "expected the JSON of InfluxDB 1.x; check the path of the URL";
   const text = `${server} answers a query with ${JSON.stringify(line.slice(0, 60))}: ${expected}`;

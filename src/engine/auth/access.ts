@@ -20,7 +20,7 @@
  */
 import { globMatches, globPrefix } from "../../base/glob.ts";
 import type { Key } from "../../base/key.ts";
-import { basePath } from "../../models/namespaces/databases.ts";
+import { baseNamespacePath } from "../../models/namespaces/databases.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import { isNoOpRule, wasNoOpRule } from "./absent-commands.ts";
 import type { AccessRequest, Denial, RequestedCommand } from "./access-request.ts";
@@ -167,7 +167,7 @@ export class Access {
    * of a namespace share its permissions.
    */
   mayEnter(namespace: string): boolean {
-    const base = basePath(namespace);
+    const base = baseNamespacePath(namespace);
     return this.state.namespaces.some((pattern) => globMatches(pattern, base));
   }
 

@@ -6,7 +6,7 @@
  * Rules that begin with "role." name actions that have no command of their own. Access requests
  * refer to them in `rules` and `includes`; they cannot appear in a user's rules.
  */
-import { basePath } from "../../models/namespaces/databases.ts";
+import { baseNamespacePath } from "../../models/namespaces/databases.ts";
 import type { AccessRequest, RequestedCommand } from "./access-request.ts";
 import { RuleSet } from "./rule-set.ts";
 
@@ -118,7 +118,7 @@ export class RolePermissions {
   }
 
   allows(request: AccessRequest): boolean {
-    const namespaces = request.namespaces.map(basePath);
+    const namespaces = request.namespaces.map(baseNamespacePath);
     const { formOf } = request;
     const reachesFurther = request.below !== undefined || request.inOne !== undefined;
     return this.#sets.some(([set, only]) => {

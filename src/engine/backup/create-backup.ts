@@ -9,7 +9,7 @@
 import { resolve } from "node:path";
 import { CronosError } from "../../base/errors.ts";
 import { readShutdownPosition } from "../../cluster/stopped-node.ts";
-import { HeldSegments } from "../../log/segments/held-segments.ts";
+import { PinnedSegments } from "../../log/segments/held-segments.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { readLogEnd } from "../../log/segments/log-end.ts";
 import type { BackupBlock } from "./backup-blocks.ts";
@@ -73,7 +73,7 @@ async function* databaseBlocks(
   parts: BackupParts,
   since: BackupEnd | undefined,
 ): AsyncGenerator<BackupBlock, void> {
-  const segments = new HeldSegments({ ...parts, directory });
+  const segments = new PinnedSegments({ ...parts, directory });
   try {
     await segments.follow();
     if (since === undefined) {
@@ -107,7 +107,7 @@ async function* nodeBlocks(dataDir: string, parts: BackupParts): AsyncGenerator<
 
 /** Yields the log from the record following `after` to its current end. */
 async function* logBlocks(
-  segments: HeldSegments,
+  segments: PinnedSegments,
   { disk, clock }: BackupParts,
   { after, needed }: { readonly after: number; readonly needed: number },
 ): AsyncGenerator<BackupBlock, void> {

@@ -2,7 +2,7 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { epoch, logIndex } from "../../base/ids.ts";
 import type { HeldLog } from "../../cluster/log-holds.ts";
-import { runsOfTail } from "../../log/jetstream/fenced-runs.ts";
+import { loadFencedRunsFromTail } from "../../log/jetstream/fenced-runs.ts";
 import type { FencedRuns } from "../../log/jetstream/fenced-runs.ts";
 import { readRecords } from "../../log/jetstream/read-records.ts";
 import { endOfLog, readTail } from "../../log/jetstream/stream-tail.ts";
@@ -44,7 +44,8 @@ export async function readLogExtent(
       const tail = await readTail(stream, clock);
       const { index, crc: chain } = endOfLog(tail);
       const head = tail.head ? positionAfter(tail.head) : { ...emptyLogPosition, index, chain };
-      if (index >= known) return { runs: await runsOfTail(stream, clock, tail), head, time };
+      if (index >= known)
+        return { runs: await loadFencedRunsFromTail(stream, clock, tail), head, time };
       problem = `it ends with record ${index}, before ${known}`;
     } catch (error) {
       // OUT_OF_RANGE means that the log was trimmed during the read.

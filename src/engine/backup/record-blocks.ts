@@ -1,7 +1,7 @@
 /** Converts the records of a local log to backup blocks. */
-import { HeldRecords } from "../../log/segments/held-records.ts";
-import type { HeldRange } from "../../log/segments/held-records.ts";
-import type { HeldSegments } from "../../log/segments/held-segments.ts";
+import { PinnedLogReader } from "../../log/segments/held-records.ts";
+import type { PinnedLogRange } from "../../log/segments/held-records.ts";
+import type { PinnedSegments } from "../../log/segments/held-segments.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -15,11 +15,11 @@ export interface BackupParts {
 
 /** Yields the log's blocks and returns the last record's position. See BackupBlock for `needed`. */
 export async function* logRecordBlocks(
-  segments: HeldSegments,
+  segments: PinnedSegments,
   clock: Clock,
-  { needed, ...range }: HeldRange & { readonly needed: number },
+  { needed, ...range }: PinnedLogRange & { readonly needed: number },
 ): AsyncGenerator<BackupBlock, LogPosition> {
-  const records = new HeldRecords(segments, clock, range);
+  const records = new PinnedLogReader(segments, clock, range);
   let isBegun = false;
   for await (const bytes of fixedSizeChunks(records.bytes())) {
     if (!isBegun) yield { kind: "log", before: records.before, needed };

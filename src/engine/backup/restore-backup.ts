@@ -10,7 +10,7 @@
 import { crc32 } from "node:zlib";
 import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import { CopiedLog } from "../../log/segments/copied-log.ts";
+import { LogCopyWriter } from "../../log/segments/copied-log.ts";
 import type { LogPosition } from "../../log/segments/segment-format.ts";
 import { verifySegments } from "../../log/segments/verify-segments.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -101,7 +101,7 @@ class RestoredDirectory implements BackupReceiver {
   #path = "";
   #crc = 0;
   readonly #at: number;
-  #log: CopiedLog | undefined;
+  #log: LogCopyWriter | undefined;
   readonly #shards = new Map<number, RestoredDirectory>();
 
   constructor({ to, at = Number.POSITIVE_INFINITY }: RestoreOptions, parts: RestoreParts) {
@@ -131,7 +131,7 @@ class RestoredDirectory implements BackupReceiver {
     await this.#endFile();
     await disk.makeDirectory(`${this.#to}/store/runs`);
     const directory = unfinishedLogPath(this.#to);
-    this.#log = await CopiedLog.begin({ ...this.#parts, directory }, before);
+    this.#log = await LogCopyWriter.begin({ ...this.#parts, directory }, before);
   }
 
   async record(record: DecodedRecord): Promise<void> {

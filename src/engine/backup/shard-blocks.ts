@@ -6,8 +6,8 @@
  * earlier timestamp (cluster/link.ts).
  */
 import { CronosError } from "../../base/errors.ts";
-import { incompleteError } from "../../base/incomplete.ts";
-import { HeldSegments } from "../../log/segments/held-segments.ts";
+import { missingFileError } from "../../base/incomplete.ts";
+import { PinnedSegments } from "../../log/segments/held-segments.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import { readLogEnd } from "../../log/segments/log-end.ts";
 import { listNonMetaShards, shardDirectory } from "../layout/directories.ts";
@@ -26,7 +26,7 @@ export function localShardBlocks(
   backup: ShardedBackupOptions,
   parts: BackupParts,
 ): AsyncGenerator<BackupBlock, void> {
-  const logs: ShardLogs<HeldSegments> = {
+  const logs: ShardLogs<PinnedSegments> = {
     hold: (shard) => holdSegments(shardDirectory(backup.dataDir, shard), parts),
     release: (segments) => segments.close(),
     cut: (all) => cutNow(all, parts),
@@ -35,10 +35,10 @@ export function localShardBlocks(
   return shardedBackupBlocks(backup, logs, parts.disk);
 }
 
-async function holdSegments(path: string, parts: BackupParts): Promise<HeldSegments> {
+async function holdSegments(path: string, parts: BackupParts): Promise<PinnedSegments> {
   const directory = await findLogDirectory(parts.disk, path);
-  if (directory === undefined) throw incompleteError(`Shard in ${path} has no log`, path);
-  const segments = new HeldSegments({ ...parts, directory });
+  if (directory === undefined) throw missingFileError(`Shard in ${path} has no log`, path);
+  const segments = new PinnedSegments({ ...parts, directory });
   await segments.follow().catch(async (error: unknown) => {
     await segments.close();
     throw error;
@@ -47,7 +47,7 @@ async function holdSegments(path: string, parts: BackupParts): Promise<HeldSegme
 }
 
 async function cutNow(
-  all: readonly HeldShardLog<HeldSegments>[],
+  all: readonly HeldShardLog<PinnedSegments>[],
   parts: BackupParts,
 ): Promise<ReadLogToCut[]> {
   const ranges = [];

@@ -4,8 +4,8 @@
  * transaction keeps LMDB's pages from being reused. If a run is deleted during the copy, the newer
  * manifest is read and its runs are copied instead.
  */
-import { systemCode } from "../../base/any-realm.ts";
-import { incompleteError } from "../../base/incomplete.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
+import { missingFileError } from "../../base/incomplete.ts";
 import type { StorePiece, StorePieces } from "../../cluster/log-holds.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { readRunList } from "../../store/runs/run-tree.ts";
@@ -57,13 +57,13 @@ async function* runBlocks(directory: string, disk: Disk): AsyncGenerator<StorePi
     }
     return list.appliedIndex;
   }
-  throw incompleteError(`Run files listed in ${directory}/manifest are missing`, directory);
+  throw missingFileError(`Run files listed in ${directory}/manifest are missing`, directory);
 }
 
 /** Yields one run file. Returns false if the file no longer exists. */
 async function* runFileBlocks(path: string, disk: Disk): AsyncGenerator<StorePiece, boolean> {
   const file = await disk.open(path, { mode: "read" }).catch((error: unknown) => {
-    if (systemCode(error) === "ENOENT") return undefined;
+    if (systemErrorCode(error) === "ENOENT") return undefined;
     throw error;
   });
   if (file === undefined) return false;

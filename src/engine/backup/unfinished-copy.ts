@@ -3,7 +3,7 @@
  * receives the log; it is renamed to records/ once everything is on disk. The remains of a killed
  * process are therefore not mistaken for a valid or a damaged database.
  */
-import { systemCode } from "../../base/any-realm.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Disk } from "../../ports/disk.ts";
@@ -19,7 +19,7 @@ export function unfinishedLogPath(path: string): string {
 /** Creates the directory if it is missing. Throws ALREADY_EXISTS unless it is empty. */
 export async function beginCopy(disk: Disk, path: string): Promise<void> {
   const made = disk.makeDirectory(path).catch((error: unknown) => {
-    if (systemCode(error) !== "EEXIST") throw error;
+    if (systemErrorCode(error) !== "EEXIST") throw error;
     const text = `${path} is a file: the last argument must be a new or empty directory`;
     throw new CronosError("ALREADY_EXISTS", text);
   });

@@ -1,5 +1,5 @@
 /** Turns a system error about a data directory into an error that names the directory. */
-import { systemCode } from "../../base/any-realm.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { DiskSpace } from "../../shard/disk-reserve.ts";
@@ -21,7 +21,7 @@ export async function explainDirectoryErrors<T>(path: string, used: Promise<T>):
   try {
     return await used;
   } catch (thrown) {
-    const reason = reasons[systemCode(thrown) ?? ""];
+    const reason = reasons[systemErrorCode(thrown) ?? ""];
     if (reason === undefined) throw thrown;
     throw new CronosError("INVALID_ARGUMENT", `Cannot keep data in ${path}: ${reason}`, {
       cause: thrown,

@@ -12,7 +12,7 @@ import {
 import { Keyspace } from "../../models/keys/rows.ts";
 import { childKey, nextIdKey } from "../../models/namespaces/rows.ts";
 import { blockWindowPrefix, chunkKey, windowKey } from "../../models/series/catalog/rows.ts";
-import { ZSpace } from "../../models/zmap/rows.ts";
+import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import { describeRow } from "./row-name.ts";
 
 const keys = new Keyspace(0);
@@ -31,7 +31,7 @@ const cases: readonly (readonly [row: string, name: string])[] = [
   [keys.hashFields("order"), "fields of key order"],
   [shop.countKey, "the number of keys in namespace shop"],
   [shop.expiry("a", 5), "expiry of key a in namespace shop"],
-  [new ZSpace(7).row("b"), "key b of the ordered map in namespace shop"],
+  [new ZMapKeyspace(7).row("b"), "key b of the ordered map in namespace shop"],
   [bucketKey(0, "people"), "bucket people"],
   [bucketKey(7, "café"), "bucket café in namespace shop"],
   [`${documentsHead(1)}a`, "a document"],

@@ -12,7 +12,7 @@ import {
   topicPrefix,
 } from "../../models/events/topics/rows.ts";
 import { topicRefName, namespaceOf } from "../../models/events/messages/topic-ref.ts";
-import { LONG_BYTES, readExpiryKey, rowKinds } from "../../models/keys/rows.ts";
+import { LONG_NAME_BYTES, readExpiryKey, rowKinds } from "../../models/keys/rows.ts";
 import { catalogPrefix } from "../../models/series/catalog/catalog-rows.ts";
 import { blockPrefix, chunkPrefix, readWindowKey } from "../../models/series/catalog/rows.ts";
 
@@ -128,7 +128,7 @@ function seriesRowName(row: Key): string {
 /** Makes a name printable: control characters become \xhh, and invalid UTF-8 becomes "?". */
 function printable(name: Key): string {
   // For a long name, the row key contains only a prefix and a hash.
-  const isCut = name.length >= LONG_BYTES || name.length > SHOWN_MAX;
+  const isCut = name.length >= LONG_NAME_BYTES || name.length > SHOWN_MAX;
   const text = keyToBytes(name.slice(0, SHOWN_MAX)).toString("utf8");
   const readable = text.replaceAll(/[\p{Cc}\ufffd]/gu, (character) => {
     if (character === "\ufffd") return "?";

@@ -11,8 +11,8 @@
  */
 import { isInt64 } from "../../base/bigints.ts";
 import type { CronosError } from "../../base/errors.ts";
-import { invalidArgument, oneOfNames } from "../../base/invalid-argument.ts";
-import { textOfNumber } from "../../base/number-text.ts";
+import { invalidArgument, describeValidNames } from "../../base/invalid-argument.ts";
+import { stringifyIfNumber } from "../../base/number-text.ts";
 
 export interface Shape {
   /** Describes the accepted values for error messages, such as "text, bytes or a number". */
@@ -66,14 +66,14 @@ export const bytes = simple("text or bytes", isBytesOrText);
 export const value: Shape = {
   expected: "text, bytes or a number",
   accepts: (given) => isBytesOrText(given) || isFiniteNumber(given),
-  toWire: textOfNumber,
+  toWire: stringifyIfNumber,
 };
 
 /** Accepts the value of a tag. */
 export const textOrNumber: Shape = {
   expected: "text or a number",
   accepts: (given) => typeof given === "string" || isFiniteNumber(given),
-  toWire: textOfNumber,
+  toWire: stringifyIfNumber,
 };
 
 const int32Max = 2 ** 31 - 1;
@@ -196,7 +196,7 @@ export function fields<T extends object>(
       if (wrong === undefined) return undefined;
       const part = known.get(wrong);
       if (part !== undefined) return shapeError(part, given[wrong], `${field}.${wrong}`);
-      return invalidArgument(`${field}.${wrong}`, given[wrong], oneOfNames(wrong, names));
+      return invalidArgument(`${field}.${wrong}`, given[wrong], describeValidNames(wrong, names));
     },
   };
 }

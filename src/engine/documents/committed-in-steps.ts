@@ -3,7 +3,7 @@
  * transaction the steps are not committed separately, so nothing needs to be done.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { isPartlyApplied, partlyApplied } from "../../base/outcome.ts";
+import { isPartlyApplied, partlyAppliedError } from "../../base/outcome.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 
 /**
@@ -27,7 +27,7 @@ export async function finishSteppedWrite<T>(
 export const PARTLY_APPLIED_NOTE = " (the request was applied only in part)";
 
 function afterCommittedSteps(thrown: unknown): unknown {
-  const error = partlyApplied(thrown);
+  const error = partlyAppliedError(thrown);
   if (!isCronosError(error) || error.kind !== "request" || isPartlyApplied(error)) return error;
   const details = { ...error.details, isPartlyApplied: true };
   return new CronosError(error.code, error.message + PARTLY_APPLIED_NOTE, {

@@ -29,7 +29,7 @@ import { reachedBy } from "../../models/documents/rebuilt-index.ts";
 import { CHECKING, documentsHead, HEAD_BYTES, rangeOf } from "../../models/documents/rows.ts";
 import { searchIndexOf, vectorIndexOf } from "../../models/documents/vector/vector-index.ts";
 import type { Timer } from "../../ports/clock.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -83,7 +83,7 @@ export function startIndexBuilds(
   const builds = ids.map((id) => parts.builder.build(id));
   if (builds.length === 0) return undefined;
   if (isOnlyOn(parts.buckets.get(context.view(), context, bucket), 0)) return undefined;
-  return within(parts.clock, SMALL_BUILD_MS, Promise.allSettled(builds)).then(() => {});
+  return awaitWithTimeout(parts.clock, SMALL_BUILD_MS, Promise.allSettled(builds)).then(() => {});
 }
 
 /**

@@ -12,7 +12,7 @@ import {
   hasDuplicates,
   lacksUniqueEntries,
 } from "../../models/documents/rebuilt-index.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { CallContext } from "../sessions/call-context.ts";
 import type { MaybePromise } from "./documents-api.ts";
 import type { IndexBuilder, IndexBuilderParts } from "./index-builder.ts";
@@ -147,7 +147,7 @@ export class IndexRebuilds {
     this.#waiting++;
     const filled = places.map(({ bucket, index }) => this.#builder.filled(index.id, bucket));
     const all = Promise.all(filled);
-    await (maxTimeMs > 0 ? within(this.#parts.clock, maxTimeMs, all) : all);
+    await (maxTimeMs > 0 ? awaitWithTimeout(this.#parts.clock, maxTimeMs, all) : all);
     this.#waiting--;
     if (this.#isClosed) throw new CronosError("CLOSED", "Database is closed");
   }

@@ -4,7 +4,7 @@
  */
 import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { CronosError } from "../../base/errors.ts";
-import { partlyApplied } from "../../base/outcome.ts";
+import { partlyAppliedError } from "../../base/outcome.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { validatorOf } from "../../models/documents/bucket-rules.ts";
@@ -139,7 +139,7 @@ class Insert {
     try {
       if (this.#run()) return this.result;
     } catch (error) {
-      throw this.#inserted > 0 && this.#context.isAutocommit ? partlyApplied(error) : error;
+      throw this.#inserted > 0 && this.#context.isAutocommit ? partlyAppliedError(error) : error;
     }
     const rest = this.#parts.shard.longWrites.run(() => this.#runRemaining());
     return finishSteppedWrite(this.#context, rest, () => this.#inserted > 0);

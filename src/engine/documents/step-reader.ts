@@ -12,7 +12,7 @@ import { withPauses } from "../../mql/pauses.ts";
 import type { SharedMemory } from "../../mql/query-context.ts";
 import type { Steps } from "../../mql/steps.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView, Snapshot } from "../../store/base-tree.ts";
 import type { CallContext } from "../sessions/call-context.ts";
@@ -136,7 +136,8 @@ export class StepReader<T> {
 
   #pause(): Promise<void> {
     const { inputs, clock } = this.#parts;
-    if (inputs?.awaited !== undefined) return within(clock, AWAITED_MS_MAX, inputs.awaited);
+    if (inputs?.awaited !== undefined)
+      return awaitWithTimeout(clock, AWAITED_MS_MAX, inputs.awaited);
     return new Promise((resolve) => clock.soon(resolve));
   }
 

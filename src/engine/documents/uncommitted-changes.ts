@@ -4,7 +4,7 @@
  * shard, its changes move with it, and that shard reports all of them.
  */
 import type { Key } from "../../base/key.ts";
-import { getOrCreate, pushTo } from "../../base/maps.ts";
+import { getOrCreate, pushToMapList } from "../../base/maps.ts";
 import { rowOf } from "../../models/documents/bucket-writer.ts";
 import type { WrittenDocument } from "../../models/documents/bucket-writer.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
@@ -25,7 +25,7 @@ export class UncommittedChanges {
   add(tx: Transaction, bucket: Bucket, changes: readonly WrittenDocument[]) {
     const byRow = getOrCreate(this.#byTransaction, tx, () => new Map<Key, Entry[]>());
     const entries = changes.map((change): Entry => ({ change, isHere: true }));
-    for (const entry of entries) pushTo(byRow, rowOfChange(bucket, entry.change), entry);
+    for (const entry of entries) pushToMapList(byRow, rowOfChange(bucket, entry.change), entry);
     tx.onUndone(() => remove(entries));
     return (): WrittenDocument[] => changesHere(entries);
   }

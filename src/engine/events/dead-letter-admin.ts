@@ -1,7 +1,7 @@
 /** Implements the dead-letter methods of EventsApi. */
 import type { Key } from "../../base/key.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
-import { failInPart } from "../../base/outcome.ts";
+import { throwPartlyApplied } from "../../base/outcome.ts";
 import type {
   DeadLetterFilter,
   DeadLetterChange,
@@ -81,7 +81,7 @@ export class DeadLetterAdmin {
         const work = { filter, after: start, groups: this.#groups(topic), history, results };
         return changeDeadLetters(tx, work, change());
       });
-      const { letters, next } = await (count > 0 ? step.catch(failInPart) : step);
+      const { letters, next } = await (count > 0 ? step.catch(throwPartlyApplied) : step);
       count += letters.length;
       after = next;
       // Yield explicitly, because a transaction that changed nothing resolves without waiting for

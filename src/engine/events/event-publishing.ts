@@ -3,7 +3,7 @@
  * backpressure, runs as one transaction, and resolves when it is durable.
  */
 import { CronosError } from "../../base/errors.ts";
-import { allApplied } from "../../base/outcome.ts";
+import { awaitAllWrites } from "../../base/outcome.ts";
 import { eventError } from "../../models/events/messages/event-error.ts";
 import type { EventList } from "../../models/events/messages/event-list.ts";
 import type { ChangeCounts } from "../../models/events/changes/event-state.ts";
@@ -161,7 +161,10 @@ export class EventPublishing {
     }
     const [only] = receipts;
     if (only !== undefined && receipts.length === 1) return only;
-    return joinReceipts(await allApplied(receipts), (part, index) => (starts[part] ?? 0) + index);
+    return joinReceipts(
+      await awaitAllWrites(receipts),
+      (part, index) => (starts[part] ?? 0) + index,
+    );
   }
 
   /**

@@ -5,7 +5,11 @@
 import { SpanKind } from "@opentelemetry/api";
 import type { Attributes } from "@opentelemetry/api";
 import { TOPIC_CHARACTERS_MAX } from "../../models/events/messages/event-error.ts";
-import { continuing, isServing, readTrace } from "../../ports/trace-context.ts";
+import {
+  contextWithParent,
+  isInServerRequest,
+  parseTraceContext,
+} from "../../ports/trace-context.ts";
 import { inSpan, isTracing } from "../../ports/tracing.ts";
 import type { AnyEventInput, EventDelivery } from "./events-api.ts";
 
@@ -14,7 +18,7 @@ export function inSendSpan<T>(
   given: AnyEventInput | readonly AnyEventInput[],
   publish: () => Promise<T>,
 ): Promise<T> {
-  if (!isTracing() || isServing()) return publish();
+  if (!isTracing() || isInServerRequest()) return publish();
   const topic = topicOf([given].flat());
   const attributes = {
     ...messaging("send", topic),
@@ -30,7 +34,7 @@ export function inProcessSpan(
   group: string,
   handle: () => unknown,
 ): Promise<unknown> {
-  const published = readTrace(event.meta);
+  const published = parseTraceContext(event.meta);
   const attributes = {
     ...messaging("process", event.topic),
     "messaging.consumer.group.name": group,
@@ -39,7 +43,12 @@ export function inProcessSpan(
     "cronosdb.event.attempt": event.attempt,
   };
   const links = published === undefined ? [] : [{ context: published }];
-  const options = { kind: SpanKind.CONSUMER, parent: continuing(published), attributes, links };
+  const options = {
+    kind: SpanKind.CONSUMER,
+    parent: contextWithParent(published),
+    attributes,
+    links,
+  };
   return inSpan(`process ${event.topic}`, options, handle);
 }
 

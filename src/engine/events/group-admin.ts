@@ -1,7 +1,7 @@
 /** Implements the consumer group methods of EventsApi. */
 import { CronosError } from "../../base/errors.ts";
 import { keyU48Max } from "../../base/key.ts";
-import { slipFor } from "../../base/nearest-name.ts";
+import { correctObviousTypo } from "../../base/nearest-name.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { checkLimits } from "../../models/events/groups/group-limits.ts";
@@ -89,7 +89,7 @@ export class GroupAdmin {
     if (topic === undefined) return;
     const groups = this.#model.groups.of(topic);
     if (groups.has(name)) return;
-    const meant = slipFor(
+    const meant = correctObviousTypo(
       name,
       this.#all([topic]).map((group) => group.name),
     );

@@ -5,7 +5,7 @@
  *   2 allow_duplicate · 4 replace · 6 unless_running · 7 max_wait_ms · 8 keep_time
  */
 import { CronosError } from "../../base/errors.ts";
-import { varintField } from "../../base/protobuf.ts";
+import { encodeVarintField } from "../../base/protobuf.ts";
 import { checkDelay } from "./check-delay.ts";
 import type { PublishOptions } from "./publish-api.ts";
 
@@ -33,11 +33,11 @@ const noFields = Buffer.alloc(0);
 export function encodePublishOptions(options: PublishOptions): Buffer {
   const { allowDuplicate, replace, maxWaitMs, keepTime } = options;
   const fields: Buffer[] = [];
-  if (allowDuplicate === true) fields.push(varintField(2, 1));
-  if (isReplacing(replace)) fields.push(varintField(4, 1));
-  if (replace === "unless-running") fields.push(varintField(6, 1));
-  if (maxWaitMs !== undefined) fields.push(varintField(7, maxWaitMs));
-  if (keepTime === true) fields.push(varintField(8, 1));
+  if (allowDuplicate === true) fields.push(encodeVarintField(2, 1));
+  if (isReplacing(replace)) fields.push(encodeVarintField(4, 1));
+  if (replace === "unless-running") fields.push(encodeVarintField(6, 1));
+  if (maxWaitMs !== undefined) fields.push(encodeVarintField(7, maxWaitMs));
+  if (keepTime === true) fields.push(encodeVarintField(8, 1));
   return fields.length === 0 ? noFields : Buffer.concat(fields);
 }
 

@@ -1,7 +1,7 @@
 /** Implements the topic and partition methods of EventsApi. */
 import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
-import { nearestName, slipFor } from "../../base/nearest-name.ts";
+import { nearestName, correctObviousTypo } from "../../base/nearest-name.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
 import { firstFiredSequence } from "../../models/events/topics/fired.ts";
 import { endOffset } from "../../models/events/topics/partition-checkpoint.ts";
@@ -89,7 +89,7 @@ export class TopicAdmin {
    */
   refuseMistyped(ref: TopicRef, isVisible: TopicVisibility = isAny): void {
     const name = topicRefName(ref);
-    const meant = slipFor(name, this.#typoCandidates(ref, isVisible));
+    const meant = correctObviousTypo(name, this.#typoCandidates(ref, isVisible));
     if (meant === undefined) return;
     throw new CronosError(
       "NOT_FOUND",

@@ -6,8 +6,12 @@
  *      └──(the subscription ended)──▶ resubscribing, unless the error is permanent
  */
 import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts";
-import { isPermanent } from "../../base/permanent-error.ts";
-import { thrownStack, thrownText, thrownTrace } from "../../base/thrown-text.ts";
+import { isPermanentError } from "../../base/permanent-error.ts";
+import {
+  formatTruncatedStack,
+  formatErrorSummary,
+  formatErrorTrace,
+} from "../../base/thrown-text.ts";
 import { WORK_GROUP_DEFAULT } from "../../models/events/results/event-results.ts";
 import { checkTextSize, RESULT_BYTES_MAX } from "../../models/events/results/result-row.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -181,8 +185,9 @@ export class Worker implements EventWorker {
   #fail(event: TakenEvent, error: unknown): void {
     // An event that was cancelled, rescheduled or released by close() is not a handler failure.
     const isTakenAway = isCronosError(event.signal.reason, "CLOSED");
-    const final = isPermanent(error);
-    const nack = () => event.nack(thrownText(error), { stack: thrownStack(error), final });
+    const final = isPermanentError(error);
+    const nack = () =>
+      event.nack(formatErrorSummary(error), { stack: formatTruncatedStack(error), final });
     const isLogged = !isTakenAway && this.#options.onFailure === undefined;
     if (isLogged && (final || event.isLastAttempt) && !event.isAnswered) {
       this.#settle(event, () => this.#logDeadLetter({ event, error }, nack()));
@@ -202,7 +207,7 @@ export class Worker implements EventWorker {
     }
     const { topic, id, attempt } = failure.event;
     const what = `Event ${topic}/${id} became a dead letter after attempt ${attempt}`;
-    this.#warn(`${what}: ${thrownTrace(failure.error)}`, this.#warnings.deadLetter);
+    this.#warn(`${what}: ${formatErrorTrace(failure.error)}`, this.#warnings.deadLetter);
   }
 
   #callInSpan(event: TakenEvent): Promise<unknown> {
@@ -259,12 +264,12 @@ export class Worker implements EventWorker {
     const { onFailure } = this.#options;
     const { topic, id, attempt } = failure.event;
     if (onFailure === undefined) {
-      this.#warn(`Event ${topic}/${id}, attempt ${attempt}: ${thrownTrace(failure.error)}`);
+      this.#warn(`Event ${topic}/${id}, attempt ${attempt}: ${formatErrorTrace(failure.error)}`);
       return;
     }
     // onFailure may be async, and an unhandled rejection would end the process.
     new Promise((resolve) => resolve(onFailure(failure))).catch((error: unknown) => {
-      this.#warn(`onFailure of the worker on ${topic}: ${thrownTrace(error)}`);
+      this.#warn(`onFailure of the worker on ${topic}: ${formatErrorTrace(error)}`);
     });
   }
 

@@ -1,6 +1,6 @@
 /** Access to keys across all shards, for the monitor's listings and bulk deletions. */
 import type { Key } from "../../base/key.ts";
-import type { KeySlice, ListedKey, Taking } from "../../models/keys/key-levels.ts";
+import type { KeySlice, ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
 
 export interface KeyPrefixScope {
   readonly namespace: string;
@@ -11,9 +11,9 @@ export interface AllKeysApi {
   /** Like scanKeySlice(), across all shards. */
   slice(
     place: KeyPrefixScope,
-    scan: { readonly from: Key; readonly take: (key: ListedKey) => Taking },
+    scan: { readonly from: Key; readonly take: (key: ListedKey) => KeyScanDecision },
   ): Promise<KeySlice>;
-  /** Like neighbourOf(), across all shards. */
+  /** Like findNearestKey(), across all shards. */
   neighbour(
     place: KeyPrefixScope,
     search: { readonly reverse: boolean; readonly isWanted: (key: Key) => boolean },

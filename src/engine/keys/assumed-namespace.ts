@@ -3,7 +3,10 @@
  * namespace tree. Other shards run their part before that change, so they are given the expected
  * result, and the meta shard verifies it.
  */
-import { beingRemoved, missingNamespace } from "../../models/namespaces/namespace-error.ts";
+import {
+  namespaceBeingRemovedError,
+  missingNamespace,
+} from "../../models/namespaces/namespace-error.ts";
 import { namespaceState } from "../../models/namespaces/namespaces.ts";
 import type { NamespaceState } from "../../models/namespaces/namespaces.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -21,6 +24,6 @@ export function assumedNamespaceIn(view: ReadView, name: string): AssumedNamespa
 /** Returns the namespace, or throws the error that a real lookup would throw. */
 export function requireLiveNamespace(assumed: AssumedNamespace): SessionNamespace {
   if (assumed.id === "missing") throw missingNamespace(assumed.name);
-  if (assumed.id === "removed") throw beingRemoved(assumed.name);
+  if (assumed.id === "removed") throw namespaceBeingRemovedError(assumed.name);
   return assumed as SessionNamespace;
 }

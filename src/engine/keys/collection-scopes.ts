@@ -17,14 +17,14 @@ import {
 } from "../../models/keys/lists/lists.ts";
 import { ResultLimit } from "../../models/keys/result-limit.ts";
 import { addToSet, readSet, removeFromSet } from "../../models/keys/sets/sets.ts";
-import { placesOf } from "../../models/keys/sorted/ranges.ts";
+import { sortKeyRangeOf } from "../../models/keys/sorted/ranges.ts";
 import type { ValueRange } from "../../models/keys/sorted/ranges.ts";
-import type { Scored } from "../../models/keys/sorted/sorted-set.ts";
+import type { ScoredMember } from "../../models/keys/sorted/sorted-set.ts";
 import {
-  addToSorted,
-  popFromSorted,
-  readSorted,
-  removeFromSorted,
+  addToSortedSet,
+  popFromSortedSet,
+  readSortedSet,
+  removeFromSortedSet,
   removeSortedRange,
   sortedRange,
 } from "../../models/keys/sorted/sorted-sets.ts";
@@ -154,20 +154,22 @@ export class SortedInTransaction extends CollectionScope implements SortedScope 
   addMany(key: Bytes, given: readonly SortedEntry<Value>[], options: SortedAddOptions = {}) {
     const { only, onlyIf } = options;
     const entries = given.map(({ member, score }) => ({ member: memberOf(member), score }));
-    return this.write(key, addToSorted, { key: keyOf(key), entries, only, onlyIf }).added;
+    return this.write(key, addToSortedSet, { key: keyOf(key), entries, only, onlyIf }).added;
   }
 
   increment(key: Bytes, member: Value, by = 1): number {
     const entries = [{ member: memberOf(member), score: by }];
-    return this.write(key, addToSorted, { key: keyOf(key), entries, increments: true }).score ?? by;
+    return (
+      this.write(key, addToSortedSet, { key: keyOf(key), entries, increments: true }).score ?? by
+    );
   }
 
   score(key: Bytes, member: Value): number | undefined {
-    return this.read(key, readSorted, keyOf(key))?.scoreOf(memberOf(member));
+    return this.read(key, readSortedSet, keyOf(key))?.scoreOf(memberOf(member));
   }
 
   rank(key: Bytes, given: Value, options?: { readonly reverse?: boolean }): number | undefined {
-    const set = this.read(key, readSorted, keyOf(key));
+    const set = this.read(key, readSortedSet, keyOf(key));
     const member = memberOf(given);
     const score = set?.scoreOf(member);
     if (set === undefined || score === undefined) return undefined;
@@ -176,22 +178,25 @@ export class SortedInTransaction extends CollectionScope implements SortedScope 
   }
 
   size(key: Bytes): number {
-    return this.read(key, readSorted, keyOf(key))?.size ?? 0;
+    return this.read(key, readSortedSet, keyOf(key))?.size ?? 0;
   }
 
   count(key: Bytes, bounds: ScoreBounds): number {
-    const set = this.read(key, readSorted, keyOf(key));
-    return set?.countIn(placesOf(set, scoreRange(bounds))) ?? 0;
+    const set = this.read(key, readSortedSet, keyOf(key));
+    return set?.countIn(sortKeyRangeOf(set, scoreRange(bounds))) ?? 0;
   }
 
   range(key: Bytes, options: SortedRangeOptions = {}): SortedEntry[] {
     const { offset = 0, limit: count = -1 } = options;
     const query = { range: scoreRange(options), reverse: options.reverse === true, offset, count };
-    return sortedRange(this.read(key, readSorted, keyOf(key)), query).map(entryOf);
+    return sortedRange(this.read(key, readSortedSet, keyOf(key)), query).map(entryOf);
   }
 
   delete(key: Bytes, ...members: Value[]): number {
-    return this.write(key, removeFromSorted, { key: keyOf(key), members: members.map(memberOf) });
+    return this.write(key, removeFromSortedSet, {
+      key: keyOf(key),
+      members: members.map(memberOf),
+    });
   }
 
   deleteByScore(key: Bytes, bounds: ScoreBounds): number {
@@ -219,7 +224,7 @@ export class SortedInTransaction extends CollectionScope implements SortedScope 
   }
 
   #pop(key: Bytes, end: "min" | "max"): SortedEntry | undefined {
-    return this.write(key, popFromSorted, { key: keyOf(key), end, count: 1 }).map(entryOf)[0];
+    return this.write(key, popFromSortedSet, { key: keyOf(key), end, count: 1 }).map(entryOf)[0];
   }
 }
 
@@ -227,7 +232,7 @@ function memberOf(member: Value): Key {
   return keyFromBytes(storedBytes(member));
 }
 
-function entryOf({ member, score }: Scored): SortedEntry {
+function entryOf({ member, score }: ScoredMember): SortedEntry {
   return { member: keyToBytes(member), score };
 }
 

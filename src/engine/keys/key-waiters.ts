@@ -10,7 +10,7 @@ import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
 import { headerExpiry, headerType } from "../../models/keys/header.ts";
 import type { KeyType } from "../../models/keys/header.ts";
-import { fieldKind, headerKind } from "../../models/keys/rows.ts";
+import { fieldRowPrefix, headerRowPrefix } from "../../models/keys/rows.ts";
 import type { Keyspace } from "../../models/keys/rows.ts";
 import { isNamespaceRow } from "../../models/namespaces/rows.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
@@ -167,14 +167,14 @@ export class KeyWaiters {
   readonly #listener: WriteSink = {
     put: (row) => this.#written(row),
     delete: (row) => this.#written(row),
-    deleteRange: (start, end = fieldKind) => {
-      if (start >= fieldKind || end <= headerKind) return;
+    deleteRange: (start, end = fieldRowPrefix) => {
+      if (start >= fieldRowPrefix || end <= headerRowPrefix) return;
       for (const [row, queue] of this.#queues) if (row >= start && row < end) this.#changed(queue);
     },
   };
 
   #written(row: Key): void {
-    if (row.startsWith(headerKind)) {
+    if (row.startsWith(headerRowPrefix)) {
       const queue = this.#queues.get(row);
       if (queue !== undefined) this.#changed(queue);
     } else if (isNamespaceRow(row)) {

@@ -21,9 +21,9 @@ import {
 import { keyTypes } from "../../models/keys/header.ts";
 import type { KeyType, KeyTypeName } from "../../models/keys/header.ts";
 import type { KeyContext, NewExpiry } from "../../models/keys/keys.ts";
-import { shortened } from "../../models/keys/rows.ts";
+import { shortenLongName } from "../../models/keys/rows.ts";
 import { getString, incrementString, setStringIf } from "../../models/keys/strings.ts";
-import { keyTypeRow } from "../../models/keys/key-types.ts";
+import { keyTypeInfo } from "../../models/keys/key-types.ts";
 import type { SetOptions } from "../../models/keys/strings.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -57,7 +57,7 @@ export interface ScanPage {
 
 /** Returns the position at which a scan starts. */
 export function scanStart({ after }: KeyScanOptions): Key {
-  return after === undefined ? "" : `${shortened(keyOf(after))}\0`;
+  return after === undefined ? "" : `${shortenLongName(keyOf(after))}\0`;
 }
 
 /** Reads the page of a scan that starts at `from`. */
@@ -69,7 +69,8 @@ export function scanPage(
   const { type } = options;
   const match = options.match === undefined ? undefined : keyOf(options.match);
   // Skip the rows that sort before the pattern's literal prefix.
-  const first = match === undefined ? "" : shortened(globPrefix(match)).slice(0, PREFIX_BYTES_MAX);
+  const first =
+    match === undefined ? "" : shortenLongName(globPrefix(match)).slice(0, PREFIX_BYTES_MAX);
   const start = from > first ? from : first;
   const { keys: found, next } = listKeys(view, keys, { from: start, limit: PAGE_KEYS });
   const isBehind = next !== undefined && next.slice(0, first.length) > first;
@@ -161,7 +162,7 @@ class KeysInTransaction implements KeysScope {
 
   type(key: Bytes): KeyTypeName | undefined {
     const type = this.#typeOf(key);
-    return type === undefined ? undefined : keyTypeRow(type).name;
+    return type === undefined ? undefined : keyTypeInfo(type).name;
   }
 
   *scan(options: KeyScanOptions = {}): Generator<Buffer> {

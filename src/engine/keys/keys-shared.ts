@@ -3,10 +3,10 @@
  * notifications.
  */
 import type { Key } from "../../base/key.ts";
-import { collectionIds } from "../../models/keys/collection-ids.ts";
+import { createCollectionIdGenerator } from "../../models/keys/collection-ids.ts";
 import { ExpiryRunner } from "../../models/keys/expiry-runner.ts";
-import { typeOfEvent } from "../../models/keys/key-types.ts";
-import type { KeyChange, KeyContext, KeyReads, KeyWatcher } from "../../models/keys/keys.ts";
+import { keyTypeOfNotification } from "../../models/keys/key-types.ts";
+import type { KeyChange, KeyContext, KeyHitCounters, KeyWatcher } from "../../models/keys/keys.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
@@ -38,7 +38,7 @@ export class SharedKeyState implements KeyWatcher {
   readonly random: Random;
   readonly cursors: ScanCursors;
   readonly waiters: KeyWaiters;
-  readonly reads: KeyReads;
+  readonly reads: KeyHitCounters;
   readonly newId: () => Key;
   /** With several shards, returns a promise if the key's notifications must be delayed. */
   heldUntil: ((namespaceId: number, key: Key) => Promise<unknown> | undefined) | undefined;
@@ -53,7 +53,7 @@ export class SharedKeyState implements KeyWatcher {
     const { shard, clock, random, events, warn, current = (same) => same } = options;
     this.#current = current;
     this.random = random;
-    this.newId = collectionIds(clock, random);
+    this.newId = createCollectionIdGenerator(clock, random);
     this.cursors = new ScanCursors(clock.now());
     this.waiters = new KeyWaiters(shard, clock);
     this.#events = events;
@@ -138,5 +138,5 @@ export class SharedKeyState implements KeyWatcher {
 
 function classOf(event: string): KeyspaceEventClass {
   if (event === "expired" || event === "new") return event;
-  return typeOfEvent(event) ?? "generic";
+  return keyTypeOfNotification(event) ?? "generic";
 }

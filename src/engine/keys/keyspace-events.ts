@@ -11,7 +11,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import type { KeyReads } from "../../models/keys/keys.ts";
+import type { KeyHitCounters } from "../../models/keys/keys.ts";
 import { databaseOfId } from "../../models/namespaces/databases.ts";
 import { KeyTracking } from "./key-tracking.ts";
 import type { PubSub } from "./pubsub.ts";
@@ -55,7 +55,7 @@ export class KeyspaceEvents {
   /** The number of keys that have expired since startup or CONFIG RESETSTAT. */
   expiredKeys = 0;
   /** The key hits and misses since startup or CONFIG RESETSTAT. */
-  readonly reads: KeyReads = { hits: 0, misses: 0 };
+  readonly reads: KeyHitCounters = { hits: 0, misses: 0 };
   /** The server's CLIENT PAUSE state. Expired keys are not removed during a pause. */
   pause: { readonly over: Promise<void> | undefined } | undefined;
 

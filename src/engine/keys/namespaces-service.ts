@@ -12,7 +12,7 @@ import {
   createNamespace,
   findNamespace,
   listNamespaces,
-  livePaths,
+  liveNamespacePaths,
   moveNamespace,
   namespaceExistsIn,
   namespacePaths,
@@ -20,8 +20,8 @@ import {
   purgeNamespace,
   removeNamespace,
 } from "../../models/namespaces/namespaces.ts";
-import type { PurgeOptions, RangesOf } from "../../models/namespaces/namespaces.ts";
-import { ZSpace } from "../../models/zmap/rows.ts";
+import type { PurgeOptions, NamespaceRowRanges } from "../../models/namespaces/namespaces.ts";
+import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -35,7 +35,10 @@ const PURGE_STEP = 100;
 /** The maximum number of cached path lookups. */
 const KNOWN_MAX = 10_000;
 
-const models: readonly RangesOf[] = [keyRanges, (namespaceId) => [new ZSpace(namespaceId)]];
+const models: readonly NamespaceRowRanges[] = [
+  keyRanges,
+  (namespaceId) => [new ZMapKeyspace(namespaceId)],
+];
 
 export class NamespacesService {
   /** The library's interface, in which each call is a separate transaction. */
@@ -116,7 +119,7 @@ export class NamespacesService {
    */
   *names(): Iterable<string> {
     const { tip } = this.#shard;
-    yield* livePaths(tip);
+    yield* liveNamespacePaths(tip);
     const paths = (this.#paths = namespacePaths(tip));
     for (const [row] of tip.range(countPrefix + keyU32(DATABASE_IDS_START), countPrefixEnd)) {
       const path = pathOfId(readKeyU32(row, countPrefix.length), (id) => paths.get(id));
@@ -230,7 +233,7 @@ export class NamespacesService {
 /**
  * Returns the row ranges of a namespace's keys. Expiry rows are omitted; they are removed when due.
  */
-function keyRanges(namespaceId: number): ReturnType<RangesOf> {
+function keyRanges(namespaceId: number): ReturnType<NamespaceRowRanges> {
   const { ranges, countKey } = new Keyspace(namespaceId);
   return [...ranges, { start: countKey, end: `${countKey}\0` }];
 }

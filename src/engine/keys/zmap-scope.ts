@@ -2,8 +2,8 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
-import { textOfNumber } from "../../base/number-text.ts";
-import { mutation } from "../../models/zmap/mutations.ts";
+import { stringifyIfNumber } from "../../base/number-text.ts";
+import { createMutation } from "../../models/zmap/mutations.ts";
 import {
   decodeD128,
   decodeF64,
@@ -16,7 +16,7 @@ import {
   incrementI64,
 } from "../../models/zmap/numbers.ts";
 import type { Increment } from "../../models/zmap/numbers.ts";
-import type { ZSpace } from "../../models/zmap/rows.ts";
+import type { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import { selectKey } from "../../models/zmap/scan.ts";
 import {
   zchange,
@@ -34,7 +34,7 @@ import type { Bytes, Value, ZMapNumbers, ZMapRange, ZMapScope } from "./zmap-api
  * Returns the ordered-map operations bound to a running transaction and a namespace. Single-row
  * operations write as their last step, so only multi-row operations need a savepoint.
  */
-export function zmapScope(tx: Transaction, space: ZSpace): ZMapScope {
+export function zmapScope(tx: Transaction, space: ZMapKeyspace): ZMapScope {
   return {
     get: (key) => copyBytes(zget(tx, space, keyOf(key))),
     set: (key, value) => zset(tx, space, { key: keyOf(key), value: storedBytes(value) }),
@@ -52,7 +52,7 @@ export function zmapScope(tx: Transaction, space: ZSpace): ZMapScope {
       return found === undefined ? undefined : keyToBytes(found);
     },
     mutate: (key, kind, param) => {
-      zchange(tx, space, { key: keyOf(key), change: mutation(kind, bytesOf(param)) });
+      zchange(tx, space, { key: keyOf(key), change: createMutation(kind, bytesOf(param)) });
     },
     i64: numbers(tx, space, i64),
     f64: numbers(tx, space, f64),
@@ -79,13 +79,13 @@ const f64: NumberFormat<number, number> = {
 };
 const d128: NumberFormat<string, number | bigint> = {
   decode: decodeD128,
-  encode: (value) => encodeD128(textOfNumber(value)),
-  increment: (delta) => incrementD128(textOfNumber(delta)),
+  encode: (value) => encodeD128(stringifyIfNumber(value)),
+  increment: (delta) => incrementD128(stringifyIfNumber(delta)),
 };
 
 function numbers<T, Taken>(
   tx: Transaction,
-  space: ZSpace,
+  space: ZMapKeyspace,
   format: NumberFormat<T, Taken>,
 ): ZMapNumbers<T, Taken> {
   return {
@@ -136,7 +136,7 @@ export function bytesOf(bytes: Bytes): Uint8Array {
 
 /** Converts a value to the bytes to store. A number becomes its decimal text. */
 export function storedBytes(value: Value): Uint8Array {
-  return bytesOf(textOfNumber(value));
+  return bytesOf(stringifyIfNumber(value));
 }
 
 function typeOf(value: unknown): string {

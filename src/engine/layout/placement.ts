@@ -2,7 +2,7 @@
  * Assigns keys and ordered maps to shards. Both use slots and share one version number. Maps have a
  * separate slot table, because older data directories keep all maps on the meta shard.
  */
-import { crc16, SLOTS } from "../../base/crc16.ts";
+import { crc16, SLOT_COUNT } from "../../base/crc16.ts";
 import { shardNumbers, SlotMap } from "../../cluster/slot-map.ts";
 import type { SlotRange, StoredSlotMap } from "../../cluster/slot-map.ts";
 
@@ -19,7 +19,7 @@ const idBytes = Buffer.alloc(4);
  */
 export function orderedMapSlot(namespaceId: number): number {
   idBytes.writeUInt32BE(namespaceId);
-  return crc16(idBytes) % SLOTS;
+  return crc16(idBytes) % SLOT_COUNT;
 }
 
 /** The inherited SlotMap describes keys, but `shards` and `isMoving` also cover ordered maps. */

@@ -3,7 +3,7 @@
  * commit, so their arguments are copied: the caller may reuse its objects meanwhile.
  */
 import { isBytes } from "../../base/any-realm.ts";
-import { textOfNumber } from "../../base/number-text.ts";
+import { stringifyIfNumber } from "../../base/number-text.ts";
 import type { DeliveryOutcome } from "../../models/events/deliveries/settler.ts";
 import { checkBatchEventCount } from "../events/batch-parts.ts";
 import type { AnyEventInput, EventSelector } from "../events/events-api.ts";
@@ -61,7 +61,7 @@ export function deferredEvents(parts: DeferredEventsParts): RemoteTransactionEve
 }
 
 function payloadBytes({ payload }: AnyEventInput): number {
-  return Buffer.byteLength(textOfNumber(payload));
+  return Buffer.byteLength(stringifyIfNumber(payload));
 }
 
 function copyOfSelector({ ids, meta, ...rest }: EventSelector): EventSelector {

@@ -6,7 +6,7 @@ import type { Key } from "../../base/key.ts";
 import { findHeader } from "../../models/keys/keys.ts";
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { nextTurn } from "../../ports/machine-time.ts";
+import { onNextTick } from "../../ports/machine-time.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -58,7 +58,7 @@ async function* scan(target: Target, options: KeyScanOptions): AsyncGenerator<Bu
     yield* page.keys;
     from = page.next;
     // Reading rows from memory never waits, so yield to the event loop after each page.
-    if (from !== undefined) await new Promise<void>((resolve) => nextTurn(resolve));
+    if (from !== undefined) await new Promise<void>((resolve) => onNextTick(resolve));
   }
 }
 

@@ -3,7 +3,7 @@
  * namespace by name.
  */
 import type { Shard } from "../../shard/shard.ts";
-import { ZSpace } from "../../models/zmap/rows.ts";
+import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 import type { ZMapApi } from "../keys/zmap-api.ts";
 import { keyOf, zmapScope } from "../keys/zmap-scope.ts";
@@ -28,7 +28,7 @@ export const namespaceZMap = implementOperations<ZMapApi, Target>(mapOperations,
   const call = methodInvoker(name);
   return ({ shard, namespaces, namespace }, args) => {
     return shard.execute((tx) => {
-      return call(zmapScope(tx, new ZSpace(namespaces.find(tx, namespace).id)), args);
+      return call(zmapScope(tx, new ZMapKeyspace(namespaces.find(tx, namespace).id)), args);
     });
   };
 });
@@ -39,7 +39,7 @@ async function watch(target: Target, ...[key, { signal } = {}]: WatchArguments):
   // Wait for earlier writes, so that they are part of the value that the watch starts from.
   await shard.tipDurable();
   const { id } = namespaces.find(shard.tip, namespace);
-  const { changed, cancel } = watches.watch(new ZSpace(id).row(keyOf(key)));
+  const { changed, cancel } = watches.watch(new ZMapKeyspace(id).row(keyOf(key)));
   if (signal === undefined) return changed;
   await new Promise<void>((resolve, reject) => {
     const abort = (): void => {

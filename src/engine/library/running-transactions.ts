@@ -4,7 +4,7 @@
  */
 import type { Clock } from "../../ports/clock.ts";
 import { RealClock } from "../../ports/real-clock.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { AsyncTransact } from "./async-transaction.ts";
 import { localTransact } from "./local-transaction.ts";
 import type { LocalDatabase } from "./local-transaction.ts";
@@ -32,6 +32,6 @@ export class RunningTransactions {
    */
   finished(timeoutMs: number): Promise<unknown> | undefined {
     if (this.#running.size === 0) return undefined;
-    return within(new RealClock(), timeoutMs, Promise.allSettled(this.#running));
+    return awaitWithTimeout(new RealClock(), timeoutMs, Promise.allSettled(this.#running));
   }
 }

@@ -1,6 +1,6 @@
 /** Builds the `tx` object of a synchronous transact() function, which covers all data models. */
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { ZSpace } from "../../models/zmap/rows.ts";
+import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { BucketsLibrary } from "../documents/library/buckets-library.ts";
@@ -27,7 +27,7 @@ export function transactionScope(tx: Transaction, parts: TransactionScopeParts):
     now: keys.clock.now(),
     events: eventsScope(model, tx, globalNamespace.id),
     eventsIn: (namespace) => eventsScope(model, tx, idOf(namespace)),
-    zmap: (namespace = globalNamespace.name) => zmapScope(tx, new ZSpace(idOf(namespace))),
+    zmap: (namespace = globalNamespace.name) => zmapScope(tx, new ZMapKeyspace(idOf(namespace))),
     keys: (namespace = globalNamespace.name) => keysScope(tx, keyContext(tx, keys, namespace)),
     bucket: (name, namespace = globalNamespace.name) => buckets.scope(tx, { namespace, name }),
     series: (database) => seriesScope(tx, series, database),

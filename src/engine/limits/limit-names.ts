@@ -4,7 +4,7 @@
  * regardless of who wrote it, so only those have quotas.
  */
 import { CronosError } from "../../base/errors.ts";
-import { invalid } from "../../base/invalid-argument.ts";
+import { invalidField } from "../../base/invalid-argument.ts";
 
 /**
  * The kinds of subject and their singular names. The keys are stored in rows and must not change.
@@ -86,7 +86,7 @@ export function limitsOfKind(kind: SubjectKind): readonly LimitName[] {
 export function checkLimitValues(kind: SubjectKind, values: LimitValues): void {
   const given = limitNames.filter((limit) => values[limit] !== undefined);
   if (given.length === 0) {
-    throw invalid("limits", values, `at least one of ${limitsOfKind(kind).join(", ")}`);
+    throw invalidField("limits", values, `at least one of ${limitsOfKind(kind).join(", ")}`);
   }
   for (const limit of given) {
     const { kinds, instead } = definitionOf(limit);
@@ -96,7 +96,7 @@ export function checkLimitValues(kind: SubjectKind, values: LimitValues): void {
     }
     const value = values[limit] ?? 0;
     if (!Number.isSafeInteger(value) || value < 1) {
-      throw invalid(limit, value, "a whole number from 1; leave it out for no limit");
+      throw invalidField(limit, value, "a whole number from 1; leave it out for no limit");
     }
   }
 }

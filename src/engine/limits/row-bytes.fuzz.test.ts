@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
-import { ZSpace } from "../../models/zmap/rows.ts";
+import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { RowStorageMeter } from "./row-bytes.ts";
 import { storageChanges } from "./row-changes.ts";
@@ -11,8 +11,8 @@ import { RowOwners } from "./row-owners.ts";
 
 const ROWS = 900;
 /** The last entry belongs to another namespace. */
-const heads = [new Keyspace(0).headers, new Keyspace(0).fields, new ZSpace(0).start];
-const allHeads = [...heads, new ZSpace(7).start];
+const heads = [new Keyspace(0).headers, new Keyspace(0).fields, new ZMapKeyspace(0).start];
+const allHeads = [...heads, new ZMapKeyspace(7).start];
 
 const write = fc.record({
   kind: fc.constantFrom("put", "delete", "deleteRange"),

@@ -20,9 +20,9 @@ import {
   vectorsHead,
 } from "../../models/documents/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
-import { idSpans } from "../../models/namespaces/databases.ts";
-import { namespaceIdsFrom } from "../../models/namespaces/namespaces.ts";
-import { ZSpace } from "../../models/zmap/rows.ts";
+import { namespaceIdRanges } from "../../models/namespaces/databases.ts";
+import { subtreeNamespaceIds } from "../../models/namespaces/namespaces.ts";
+import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { StorageChange } from "./row-changes.ts";
@@ -108,7 +108,7 @@ export class RowStorageMeter {
 
 function partsOf(view: ReadView, path: string): Part[] {
   const parts: Part[] = [];
-  for (const [first, last] of namespaceIdsFrom(view, path).flatMap(idSpans)) {
+  for (const [first, last] of subtreeNamespaceIds(view, path).flatMap(namespaceIdRanges)) {
     const ends = dataRanges(last).map(({ end }) => end);
     parts.push(...dataRanges(first).map(({ start }, at) => ({ start, end: ends[at] as Key })));
     for (const [key, value] of view.range(bucketsOf(first).start, bucketsOf(last).end)) {
@@ -122,7 +122,7 @@ function partsOf(view: ReadView, path: string): Part[] {
 }
 
 function dataRanges(namespaceId: number): Part[] {
-  return [...new Keyspace(namespaceId).ranges, new ZSpace(namespaceId)];
+  return [...new Keyspace(namespaceId).ranges, new ZMapKeyspace(namespaceId)];
 }
 
 /** Scans rows for one step. Returns true once the scan is complete. */

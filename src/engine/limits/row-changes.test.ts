@@ -2,13 +2,13 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../test/support/test-shard.ts";
 import { CronosError } from "../../base/errors.ts";
-import { ZSpace } from "../../models/zmap/rows.ts";
+import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { storageChanges } from "./row-changes.ts";
 import { RowOwners } from "./row-owners.ts";
 
-const space = new ZSpace(0);
+const space = new ZMapKeyspace(0);
 
 async function setUp() {
   const { shard } = await openTestShard();

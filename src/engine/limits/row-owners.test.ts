@@ -4,8 +4,8 @@ import { openTestShard } from "../../../test/support/test-shard.ts";
 import { BucketCatalog } from "../../models/documents/catalog.ts";
 import { changeKey, documentsHead, entriesHead } from "../../models/documents/rows.ts";
 import { Keyspace } from "../../models/keys/rows.ts";
-import { childKey, encodeNamespace, TOP } from "../../models/namespaces/rows.ts";
-import { ZSpace } from "../../models/zmap/rows.ts";
+import { childKey, encodeNamespace, ROOT_PARENT_ID } from "../../models/namespaces/rows.ts";
+import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import { kindOfRow, RowOwners } from "./row-owners.ts";
 
 test("RowOwners finds the namespace of each kind of row, also of one that is new", async () => {
@@ -21,12 +21,15 @@ test("RowOwners finds the namespace of each kind of row, also of one that is new
   };
   const keys = new Keyspace(5);
   const document = documentsHead(bucket.id);
-  const own = [keys.header("k"), keys.hashFields("k"), new ZSpace(5).row(""), document];
+  const own = [keys.header("k"), keys.hashFields("k"), new ZMapKeyspace(5).row(""), document];
   assert.deepEqual(own.map(ownerOf), ["team", "team", "team", "team"]);
-  const others = [keys.expiry("k", 1), changeKey(1), entriesHead(99), new ZSpace(6).row("k")];
+  const others = [keys.expiry("k", 1), changeKey(1), entriesHead(99), new ZMapKeyspace(6).row("k")];
   assert.deepEqual(others.map(ownerOf), [undefined, undefined, "", ""]);
   owners.noteNamespace(childKey(5, "new"), encodeNamespace({ id: 6, isRemoved: false }));
-  owners.noteNamespace(childKey(TOP, "top"), encodeNamespace({ id: 7, isRemoved: false }));
+  owners.noteNamespace(
+    childKey(ROOT_PARENT_ID, "top"),
+    encodeNamespace({ id: 7, isRemoved: false }),
+  );
   assert.deepEqual(
     [6, 7].flatMap((id) => owners.ofNamespace(id)),
     ["team.new", "top"],

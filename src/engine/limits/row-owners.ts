@@ -14,9 +14,14 @@ import {
   vectorsHead,
 } from "../../models/documents/rows.ts";
 import { rowKinds } from "../../models/keys/rows.ts";
-import { databasePath, withDatabases } from "../../models/namespaces/databases.ts";
-import { childName, childrenOf, decodeNamespace, TOP } from "../../models/namespaces/rows.ts";
-import { ZSpace } from "../../models/zmap/rows.ts";
+import { databasePath, idsIncludingDatabases } from "../../models/namespaces/databases.ts";
+import {
+  childName,
+  childRowRange,
+  decodeNamespace,
+  ROOT_PARENT_ID,
+} from "../../models/namespaces/rows.ts";
+import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { NamespacesService } from "../keys/namespaces-service.ts";
 
@@ -28,7 +33,7 @@ export type RowKind = "data" | "document" | "entry" | "bucket" | "namespace";
 
 const ID_BYTES = 4;
 const withoutId = (head: Key): Key => head.slice(0, -ID_BYTES);
-const zmapPrefix = withoutId(new ZSpace(0).start);
+const zmapPrefix = withoutId(new ZMapKeyspace(0).start);
 const kinds: ReadonlyMap<Key, RowKind> = new Map([
   [rowKinds.header, "data"],
   [rowKinds.field, "data"],
@@ -37,7 +42,7 @@ const kinds: ReadonlyMap<Key, RowKind> = new Map([
   [withoutId(entriesHead(0)), "entry"],
   [withoutId(vectorsHead(0)), "entry"],
   [bucketsOf().start, "bucket"],
-  [withoutId(childrenOf(0).start), "namespace"],
+  [withoutId(childRowRange(0).start), "namespace"],
 ] as const);
 /** The cache of bucket and index ids is rebuilt once it has doubled and grown by this many more. */
 const SPARE_IDS = 1_000;
@@ -90,9 +95,9 @@ export class RowOwners<Owner> {
   /** Registers a namespace that an operation is writing, since it may write into it next. */
   noteNamespace(key: Key, value: Uint8Array): readonly Owner[] {
     const parentId = readKeyU32(key, 2);
-    const parent = parentId === TOP ? undefined : this.#namespace(parentId).path;
+    const parent = parentId === ROOT_PARENT_ID ? undefined : this.#namespace(parentId).path;
     const path = parent === undefined ? childName(key) : `${parent}.${childName(key)}`;
-    for (const [database, id] of withDatabases(decodeNamespace(value).id).entries()) {
+    for (const [database, id] of idsIncludingDatabases(decodeNamespace(value).id).entries()) {
       const own = databasePath(path, database);
       this.#namespaces.set(id, { path: own, owners: this.#ownersAt(own) });
     }

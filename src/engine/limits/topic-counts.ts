@@ -4,8 +4,8 @@
  * and a recount is only needed before rejecting a write.
  */
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { withDatabases } from "../../models/namespaces/databases.ts";
-import { namespaceIdsFrom } from "../../models/namespaces/namespaces.ts";
+import { idsIncludingDatabases } from "../../models/namespaces/databases.ts";
+import { subtreeNamespaceIds } from "../../models/namespaces/namespaces.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
 import type { ReadView } from "../../store/base-tree.ts";
@@ -57,9 +57,9 @@ export class TopicCounts {
     let pending = 0;
     let bytes = 0;
     let work = 0;
-    for (const id of namespaceIdsFrom(tree, this.#path)) {
+    for (const id of subtreeNamespaceIds(tree, this.#path)) {
       work += NAMESPACE_PARTITIONS;
-      const topics = withDatabases(id).flatMap((each) => [...model.catalog.topicsIn(each)]);
+      const topics = idsIncludingDatabases(id).flatMap((each) => [...model.catalog.topicsIn(each)]);
       for (const { partitions } of topics) {
         work += partitions.length;
         for (const partition of partitions) {

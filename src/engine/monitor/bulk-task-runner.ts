@@ -3,7 +3,7 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import { keyU32 } from "../../base/key.ts";
 import { bulkTaskPrefix, jsonValue, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
 import type { Timer } from "../../ports/clock.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { EngineMetrics } from "../common/metrics.ts";
@@ -113,7 +113,7 @@ export class BulkTaskRunner {
 
   /** Resolves when the task ends, pauses or starts waiting, or after `ms` at the latest. */
   async waitUntilIdle(id: number, ms: number): Promise<void> {
-    await within(this.#parts.clock, ms, Promise.resolve(this.#working.get(id)));
+    await awaitWithTimeout(this.#parts.clock, ms, Promise.resolve(this.#working.get(id)));
   }
 
   /**

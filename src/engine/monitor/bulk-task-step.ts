@@ -14,7 +14,7 @@ import type { Topic } from "../../models/events/topics/topic.ts";
 import { topicMovedError } from "../../models/events/topics/topic.ts";
 import { deleteKey } from "../../models/keys/generic.ts";
 import { scanKeySlice } from "../../models/keys/key-levels.ts";
-import type { ListedKey, Taking } from "../../models/keys/key-levels.ts";
+import type { ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { toBinaryString } from "../auth/binary.ts";
@@ -165,7 +165,7 @@ function keysStep({ shard, keysOf }: BulkTaskStepParts, { task, batch }: Steppin
   return { scanned, isOver: next === undefined, cursor: { keys: next }, change };
 }
 
-function taker(batch: StepBatch, found: Key[]): (listed: ListedKey) => Taking {
+function taker(batch: StepBatch, found: Key[]): (listed: ListedKey) => KeyScanDecision {
   return ({ key }) => (batch.addKey(key) && found.push(key) > 0 ? "taken" : "stop");
 }
 

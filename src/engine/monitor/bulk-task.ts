@@ -7,7 +7,7 @@
  * The task is stored as JSON, in the same transactions that do its work. So it resumes after a
  * restart or failover, and never changes an event twice.
  */
-import { invalid } from "../../base/invalid-argument.ts";
+import { invalidField } from "../../base/invalid-argument.ts";
 import type { Key } from "../../base/key.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
 import type { DeadLetterCursor } from "../../models/events/monitor/dead-scan.ts";
@@ -91,22 +91,28 @@ export function isDeadLetterTask({ action }: BulkTaskRequest): boolean {
 export function checkBulkTaskRequest(request: BulkTaskRequest): void {
   const { action, filter, at } = request;
   if (action === "delete-keys") return checkKeysFilter(filter);
-  if (filter.topic === undefined) throw invalid("filter.topic", undefined, "the name of a topic");
+  if (filter.topic === undefined)
+    throw invalidField("filter.topic", undefined, "the name of a topic");
   const allowed = isDeadLetterTask(request) ? ["dead"] : unfinishedStates;
   const wrong = filter.states?.find((state) => !allowed.includes(state));
   if (wrong !== undefined) {
-    throw invalid("filter.state", wrong, `${allowed.join(", ")}, for the action ${action}`);
+    throw invalidField("filter.state", wrong, `${allowed.join(", ")}, for the action ${action}`);
   }
   const ofLetters = (["error", "pattern"] as const).find((name) => filter[name] !== undefined);
   if (ofLetters !== undefined && !isDeadLetterTask(request)) {
-    throw invalid(`filter.${ofLetters}`, filter[ofLetters], "none, except for retry and purge");
+    throw invalidField(
+      `filter.${ofLetters}`,
+      filter[ofLetters],
+      "none, except for retry and purge",
+    );
   }
-  if (action === "move" && at === undefined) throw invalid("at", at, "the new time, for move");
+  if (action === "move" && at === undefined) throw invalidField("at", at, "the new time, for move");
 }
 
 function checkKeysFilter({ prefix, ...others }: EventFilter): void {
-  if (!prefix) throw invalid("filter.prefix", prefix, "a key prefix, for delete-keys");
+  if (!prefix) throw invalidField("filter.prefix", prefix, "a key prefix, for delete-keys");
   checkWellFormed("Key prefix", prefix);
   const [name, value] = Object.entries(others).find(([, each]) => each !== undefined) ?? [];
-  if (name !== undefined) throw invalid(`filter.${name}`, value, "only a prefix, for delete-keys");
+  if (name !== undefined)
+    throw invalidField(`filter.${name}`, value, "only a prefix, for delete-keys");
 }

@@ -1,5 +1,5 @@
 /** The event filter of searches and bulk tasks, and its conversion to scans. */
-import { invalid } from "../../base/invalid-argument.ts";
+import { invalidField } from "../../base/invalid-argument.ts";
 import { keyU48Max } from "../../base/key.ts";
 import type { EventState } from "../../models/events/changes/event-state.ts";
 import type { EventsModel } from "../../models/events/events-model.ts";
@@ -39,10 +39,10 @@ export function checkTimeRange(times: Pick<EventFilter, "from" | "to">, now: num
     const time = times[name];
     if (time === undefined) continue;
     rejectTimeInSeconds(`Time ${name}`, time, now);
-    if (time < 0 || time >= keyU48Max) throw invalid(name, time, "Unix ms from 1970 to 10888");
+    if (time < 0 || time >= keyU48Max) throw invalidField(name, time, "Unix ms from 1970 to 10888");
   }
   const { from = 0, to = Infinity } = times;
-  if (to <= from) throw invalid("to", to, `a time after from, ${from}`);
+  if (to <= from) throw invalidField("to", to, `a time after from, ${from}`);
 }
 
 /** Builds the scan for one topic. Returns undefined if the topic lacks the filter's group. */

@@ -8,9 +8,19 @@ import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
 import { PageByteBudget } from "../../models/events/topics/page-size.ts";
-import { levelOf, neighbourOf, placeOf, scanKeySlice } from "../../models/keys/key-levels.ts";
-import type { KeyScan, KeySlice, ListedKey, Taking } from "../../models/keys/key-levels.ts";
-import { Keyspace, LONG_BYTES } from "../../models/keys/rows.ts";
+import {
+  prefixThroughSeparator,
+  findNearestKey,
+  scanCursorForPrefix,
+  scanKeySlice,
+} from "../../models/keys/key-levels.ts";
+import type {
+  KeyScan,
+  KeySlice,
+  ListedKey,
+  KeyScanDecision,
+} from "../../models/keys/key-levels.ts";
+import { Keyspace, LONG_NAME_BYTES } from "../../models/keys/rows.ts";
 import { ruleSetsOf } from "../auth/access.ts";
 import { toBinaryString } from "../auth/binary.ts";
 import { listKeysRequest } from "../operations/key-requests.ts";
@@ -55,7 +65,9 @@ export async function listKeys(
   const all = parts.allKeys?.();
   const place = { namespace: viewer.namespace, prefix };
   const first =
-    query.after === undefined ? placeOf(prefix) : decodePageToken(query.after, isPosition);
+    query.after === undefined
+      ? scanCursorForPrefix(prefix)
+      : decodePageToken(query.after, isPosition);
   for (let from = readableFrom(first, starts); from !== undefined;) {
     const taking = { from, take: (key: ListedKey) => page.take(key) };
     const slice = all?.slice(place, taking) ?? scanKeySlice(parts.shard.tip, scan, taking);
@@ -68,9 +80,12 @@ export async function listKeys(
   const { levels, items } = page;
   if (levels.length + items.length > 0 || query.after !== undefined) return { levels, items };
   const neighbour = async (reverse: boolean): Promise<Key | undefined> => {
-    const isShown = (key: Key): boolean => key.length < LONG_BYTES && isText(key) && isWanted(key);
+    const isShown = (key: Key): boolean =>
+      key.length < LONG_NAME_BYTES && isText(key) && isWanted(key);
     const way = { reverse, isWanted: isShown };
-    return all === undefined ? neighbourOf(parts.shard.tip, scan, way) : all.neighbour(place, way);
+    return all === undefined
+      ? findNearestKey(parts.shard.tip, scan, way)
+      : all.neighbour(place, way);
   };
   const [before, behind] = await Promise.all([neighbour(true), neighbour(false)]);
   return { levels, items, before, behind };
@@ -93,9 +108,9 @@ class Page {
     this.#isWanted = isWanted;
   }
 
-  take(listed: ListedKey): Taking {
+  take(listed: ListedKey): KeyScanDecision {
     if (!this.#isWanted(listed.key)) return "taken";
-    const found = levelOf(listed.key, this.#prefix, this.#separator);
+    const found = prefixThroughSeparator(listed.key, this.#prefix, this.#separator);
     // A level that is not valid UTF-8 cannot be used as a query prefix, so its keys are listed
     // instead.
     const level = found !== undefined && isText(found) ? found : undefined;
@@ -112,7 +127,7 @@ class Page {
 function readableStarts({ access }: MonitorViewer): readonly Key[] {
   if (access === undefined) return [""];
   const rules = ruleSetsOf(access.state).flatMap(({ keys }) => keys.filter(({ read }) => read));
-  return rules.map(({ pattern }) => placeOf(globPrefix(pattern))).sort();
+  return rules.map(({ pattern }) => scanCursorForPrefix(globPrefix(pattern))).sort();
 }
 
 /**
@@ -128,5 +143,7 @@ function isText(key: Key): boolean {
 }
 
 function isPosition(value: unknown): value is Key {
-  return typeof value === "string" && value.length <= LONG_BYTES && !/[\u0100-\uffff]/.test(value);
+  return (
+    typeof value === "string" && value.length <= LONG_NAME_BYTES && !/[\u0100-\uffff]/.test(value)
+  );
 }

@@ -18,8 +18,8 @@ import type { ShutdownPosition } from "../../cluster/node-file.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { CronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
-import { incompleteError } from "../../base/incomplete.ts";
-import { isPassing } from "../../log/jetstream/fetch-message.ts";
+import { missingFileError } from "../../base/incomplete.ts";
+import { isTransientReadError } from "../../log/jetstream/fetch-message.ts";
 import type { ShardStream } from "../../log/jetstream/shard-stream.ts";
 import { removeLog } from "../../log/segments/begin-log.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
@@ -91,7 +91,11 @@ async function isOtherDatabase(options: EnterClusterOptions): Promise<boolean> {
   const own = options.databaseId?.();
   if (own === undefined) return false;
   const lease = new LeaderLease({ ...options, stream: options.leases });
-  const rule = { firstMs: LEASE_RETRY_MS, forMs: LEASE_TIMEOUT_MS, isTransient: isPassing };
+  const rule = {
+    firstMs: LEASE_RETRY_MS,
+    forMs: LEASE_TIMEOUT_MS,
+    isTransient: isTransientReadError,
+  };
   await retry(options.clock, rule, () => lease.look());
   return (lease.claim.database ?? own) !== own;
 }
@@ -119,7 +123,7 @@ async function refuseWithoutLog(disk: Disk, path: string): Promise<void> {
   for (const name of ["records", "log", "in-work"]) {
     if (!(await disk.exists(`${path}/${name}`))) continue;
     const state = `Database in ${path} has no log: ${path}/records holds no segments`;
-    throw incompleteError(state, `${path}/records`, { isRepairable: true });
+    throw missingFileError(state, `${path}/records`, { isRepairable: true });
   }
 }
 

@@ -24,7 +24,7 @@ import { findLogDirectory } from "../../log/segments/log-directory.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { Follower } from "../../shard/follower.ts";
 import { openReplica } from "../../shard/replica.ts";
 import type { Replica } from "../../shard/replica.ts";
@@ -73,7 +73,7 @@ async function whereStopped(
   index: number,
 ): Promise<ShutdownPosition> {
   const asked = positionInStream(log, clock, logIndex(index));
-  const found = await within(clock, POSITION_TIMEOUT_MS, asked).catch(() => undefined);
+  const found = await awaitWithTimeout(clock, POSITION_TIMEOUT_MS, asked).catch(() => undefined);
   // Log time must never decrease, and the current time is the only known upper bound.
   const unknown = { index, chain: 0, time: clock.now(), epoch: epoch(0) };
   return { position: found?.position ?? unknown, newest: found?.newest };

@@ -9,7 +9,7 @@
  *   <path>/store/    the base tree (store/lmdb); runs/ has the time-series rows (store/runs)
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
-import { incompleteError } from "../../base/incomplete.ts";
+import { missingFileError } from "../../base/incomplete.ts";
 import { MemoryLog } from "../../log/memory/memory-log.ts";
 import { findLogDirectory, openLogDirectory } from "../../log/segments/log-directory.ts";
 import { openSegmentLog } from "../../log/segments/segment-log.ts";
@@ -213,7 +213,7 @@ async function refuseWithoutLog(disk: Disk, path: string): Promise<void> {
   if (!(await disk.exists(store)) || (await disk.list(store)).length === 0) return;
   if (await disk.exists(`${path}/node`)) throw nodeError(path);
   const state = `Database in ${path} has no log: ${path}/records holds no segments`;
-  throw incompleteError(state, `${path}/records`, { isRepairable: true });
+  throw missingFileError(state, `${path}/records`, { isRepairable: true });
 }
 
 function nodeError(path: string): CronosError {

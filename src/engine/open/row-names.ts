@@ -5,7 +5,7 @@
  */
 import { readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { orUndefined } from "../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import {
   prefixEnd,
   readJson,
@@ -15,16 +15,16 @@ import {
 } from "../../models/events/topics/rows.ts";
 import { topicRefName } from "../../models/events/messages/topic-ref.ts";
 import { collectionId } from "../../models/keys/header.ts";
-import { typeRowOf } from "../../models/keys/key-types.ts";
-import { elementKind, Keyspace } from "../../models/keys/rows.ts";
+import { keyTypeInfoOfHeader } from "../../models/keys/key-types.ts";
+import { elementRowPrefix, Keyspace } from "../../models/keys/rows.ts";
 import { pathOfId } from "../../models/namespaces/databases.ts";
 import {
   childName,
-  childrenOf,
+  childRowRange,
   decodeNamespace,
-  globalId,
-  globalName,
-  TOP,
+  globalNamespaceId,
+  globalNamespaceName,
+  ROOT_PARENT_ID,
 } from "../../models/namespaces/rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { describeRow } from "../common/row-name.ts";
@@ -34,21 +34,21 @@ const ROWS_MAX = 10_000;
 
 /** Returns a user-facing description of `row`, looking up names in `view`. */
 export function describeRowInView(view: ReadView, row: Key): string {
-  const isElement = row.startsWith(elementKind);
-  const header = isElement ? orUndefined(() => findOwner(view, row)) : undefined;
+  const isElement = row.startsWith(elementRowPrefix);
+  const header = isElement ? tryOrUndefined(() => findOwner(view, row)) : undefined;
   if (header !== undefined) return `a row of ${describeRowInView(view, header)}`;
   return describeRow(
     row,
-    (id) => orUndefined(() => pathOfId(id, (base) => findNamespaceName(view, base))),
-    (id) => orUndefined(() => findTopicName(view, id)),
+    (id) => tryOrUndefined(() => pathOfId(id, (base) => findNamespaceName(view, base))),
+    (id) => tryOrUndefined(() => findTopicName(view, id)),
   );
 }
 
 /** Returns the header row of the collection that this element row belongs to. */
 function findOwner(view: ReadView, row: Key): Key | undefined {
-  const { headers, headersEnd, elements } = new Keyspace(readKeyU32(row, elementKind.length));
+  const { headers, headersEnd, elements } = new Keyspace(readKeyU32(row, elementRowPrefix.length));
   for (const [key, header] of view.range(headers, headersEnd, { limit: ROWS_MAX })) {
-    const hasId = typeRowOf(header).rowsBy === "id";
+    const hasId = keyTypeInfoOfHeader(header).rowsBy === "id";
     if (hasId && row.startsWith(elements + collectionId(header))) return key;
   }
   return undefined;
@@ -57,7 +57,7 @@ function findOwner(view: ReadView, row: Key): Key | undefined {
 function findNamespaceName(view: ReadView, id: number): string | undefined {
   let looked = 0;
   const search = (parentId: number, path: string): string | undefined => {
-    const { start, end } = childrenOf(parentId);
+    const { start, end } = childRowRange(parentId);
     for (const [key, value] of view.range(start, end)) {
       if (looked++ > ROWS_MAX) return undefined;
       const name = path + childName(key);
@@ -67,7 +67,9 @@ function findNamespaceName(view: ReadView, id: number): string | undefined {
     }
     return undefined;
   };
-  return id === globalId ? globalName : (search(TOP, "") ?? search(globalId, `${globalName}.`));
+  return id === globalNamespaceId
+    ? globalNamespaceName
+    : (search(ROOT_PARENT_ID, "") ?? search(globalNamespaceId, `${globalNamespaceName}.`));
 }
 
 function findTopicName(view: ReadView, id: number): string | undefined {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesField, varintField } from "../../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 import { takesArguments } from "./check-calls.ts";
 import {
   defineDeliveryOperation,
@@ -41,8 +41,8 @@ test("defineDeliveryOperation() needs the topic and the namespace of the deliver
 
 test("topicsOfEncoded() finds each topic of a batch once", () => {
   const event = (topic: string): Buffer => {
-    const fields = [bytesField(1, "id"), varintField(2, 1), bytesField(3, "x")];
-    return bytesField(1, Buffer.concat([...fields, bytesField(4, topic)]));
+    const fields = [encodeBytesField(1, "id"), encodeVarintField(2, 1), encodeBytesField(3, "x")];
+    return encodeBytesField(1, Buffer.concat([...fields, encodeBytesField(4, topic)]));
   };
   assert.deepEqual(topicsOfEncoded(true)([Buffer.concat(["a", "b", "a"].map(event))]), ["a", "b"]);
 });

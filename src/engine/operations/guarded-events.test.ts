@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
-import { bytesField, varintField } from "../../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 import { open } from "../open/open.ts";
 import { authenticateHeader } from "../auth/request-auth.ts";
 import { guardedEvents } from "./guarded-events.ts";
@@ -33,9 +33,9 @@ test("authenticateHeader: no header means the default user, initially without a 
 
 /** An Event message. */
 function encoded(topic: string): Buffer {
-  const id = bytesField(1, "2");
-  const at = varintField(2, 1);
-  return Buffer.concat([id, at, bytesField(3, "x"), bytesField(4, topic)]);
+  const id = encodeBytesField(1, "2");
+  const at = encodeVarintField(2, 1);
+  return Buffer.concat([id, at, encodeBytesField(3, "x"), encodeBytesField(4, topic)]);
 }
 
 test("guardedEvents: topics are keys, operations are commands, at each call", async () => {
@@ -48,7 +48,9 @@ test("guardedEvents: topics are keys, operations are commands, at each call", as
   await events.publish(event);
   await assert.rejects(events.publish({ ...event, topic: "other" }), denied);
   await assert.rejects(events.publishBatch([event, { ...event, topic: "other" }]), denied);
-  const batch = Buffer.concat(["mail", "other"].map((topic) => bytesField(1, encoded(topic))));
+  const batch = Buffer.concat(
+    ["mail", "other"].map((topic) => encodeBytesField(1, encoded(topic))),
+  );
   await assert.rejects(events.publishBatchEncoded(batch), denied);
   assert.equal((await events.get("mail", "1"))?.id, "1");
   await assert.rejects(events.get("other", "1"), denied);

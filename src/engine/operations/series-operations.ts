@@ -2,7 +2,7 @@
  * The argument checks of time-series operations. Point values are validated when they are converted
  * to line protocol. Permissions come from grants rather than ACL rules; see series-access.ts.
  */
-import { orUndefined } from "../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import { changesSomething } from "../../influxql/changes-something.ts";
 import { parseQuery } from "../../influxql/parse.ts";
@@ -119,5 +119,5 @@ export function hasWritingStatement(statements: readonly Statement[]): boolean {
  * counts as a read.
  */
 export function isWritingQuery(source: string, params?: Parameters<typeof parseQuery>[1]): boolean {
-  return orUndefined(() => hasWritingStatement(parseQuery(source, params))) ?? false;
+  return tryOrUndefined(() => hasWritingStatement(parseQuery(source, params))) ?? false;
 }

@@ -1,6 +1,6 @@
 /** Starts the shard and the events model on which an engine runs, as a writer or as a follower. */
 import type { EventsModel } from "../../models/events/events-model.ts";
-import { StillClock } from "../../ports/still-clock.ts";
+import { TimerlessClock } from "../../ports/still-clock.ts";
 import { FollowerLog, FollowerShard } from "../../shard/following-shard.ts";
 import { Shard } from "../../shard/shard.ts";
 import type { EngineParts, FollowerEngineParts } from "./engine-parts.ts";
@@ -64,7 +64,7 @@ export function followShard({ rows, clock: queryClock, ...given }: FollowerEngin
   parts: EngineParts;
   running: RunningParts;
 } {
-  const clock = new StillClock(queryClock);
+  const clock = new TimerlessClock(queryClock);
   const log = new FollowerLog(rows);
   const release = async (): Promise<void> => {};
   const none = { release, freeBytes: async () => 0 };

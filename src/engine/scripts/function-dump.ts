@@ -2,9 +2,9 @@
 import { keyFromBytes } from "../../base/key.ts";
 import { withFooter, withoutFooter } from "../../models/keys/rdb/payload-footer.ts";
 import { RdbInput } from "../../models/keys/rdb/rdb-input.ts";
-import type { Reading } from "../../models/keys/rdb/rdb-input.ts";
+import type { RdbReader } from "../../models/keys/rdb/rdb-input.ts";
 import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
-import { partsIn } from "../../models/keys/rdb/read-value.ts";
+import { readPartsFromBuffer } from "../../models/keys/rdb/read-value.ts";
 import { checkLibraryLimit, libraryLimits } from "./function-rows.ts";
 import { invalidScriptError } from "./script.ts";
 
@@ -21,10 +21,10 @@ export function dumpLibraries(sources: readonly string[]): Buffer {
 export function sourcesInDump(payload: Buffer): string[] {
   // The reader cannot detect the end of its input, so RDB's end-of-file opcode is appended.
   const bytes = Buffer.concat([withoutFooter(payload), Buffer.of(END)]);
-  return Array.from(partsIn(bytes, readSources()), (source) => keyFromBytes(source));
+  return Array.from(readPartsFromBuffer(bytes, readSources()), (source) => keyFromBytes(source));
 }
 
-function* readSources(): Reading<void, Buffer> {
+function* readSources(): RdbReader<void, Buffer> {
   const input = new RdbInput(libraryLimits.bytes);
   for (let count = 1; ; count++) {
     const opcode = (yield 1).readUInt8();

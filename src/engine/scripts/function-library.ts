@@ -9,12 +9,12 @@ import { must } from "../../base/assert.ts";
 import { compile } from "../../lua/compiler/compile.ts";
 import type { Arguments } from "../../lua/library/arguments.ts";
 import { createGlobals, strictTable } from "../../lua/library/globals.ts";
-import { call, protect } from "../../lua/runtime/calls.ts";
-import { allocate, spend } from "../../lua/runtime/meter.ts";
+import { call, protectedCall } from "../../lua/runtime/calls.ts";
+import { chargeAllocation, chargeSteps } from "../../lua/runtime/meter.ts";
 import { toText } from "../../lua/runtime/numbers.ts";
-import { LuaError, perRun } from "../../lua/runtime/state.ts";
+import { LuaError, lazyPerRun } from "../../lua/runtime/state.ts";
 import { isFunction, noValues, readOnlyTable, Table } from "../../lua/runtime/values.ts";
-import type { Closure, Native, Results, Value } from "../../lua/runtime/values.ts";
+import type { Closure, NativeFunction, CallResults, Value } from "../../lua/runtime/values.ts";
 import { throwRedisError, loadTimeRedisFields, redisFields, redisState } from "./redis-library.ts";
 import { errorTextOf, invalidScriptError, knownScriptFlags } from "./script.ts";
 
@@ -46,7 +46,7 @@ interface Registration {
  * The functions registered so far, by lower-case name. `open` is set only while top-level code
  * runs.
  */
-const registry = perRun<{ open?: Map<string, Registration> | undefined }>(() => ({}));
+const registry = lazyPerRun<{ open?: Map<string, Registration> | undefined }>(() => ({}));
 
 const loadingGlobals = strictTable({
   redis: strictTable({ ...loadTimeRedisFields, register_function: register }),
@@ -61,7 +61,7 @@ const callingGlobals = createGlobals({
 export function parseLibrary(source: string): FunctionLibrary {
   const name = libraryName(source);
   const topLevel = compileLibrary(source, loadingGlobals);
-  const found = protect(() => registeredBy(topLevel));
+  const found = protectedCall(() => registeredBy(topLevel));
   if (found instanceof LuaError) {
     throw invalidScriptError(`Error registering functions: ${errorTextOf(found)}`);
   }
@@ -72,13 +72,13 @@ export function parseLibrary(source: string): FunctionLibrary {
 /** Compiles a library and returns its top-level chunk. Call it inside runLua(). */
 export function compileLibrary(source: string, globals = callingGlobals): Closure {
   const code = source.slice(source.indexOf("\n"));
-  const topLevel = protect(() => compile(code, "user_function", globals));
+  const topLevel = protectedCall(() => compile(code, "user_function", globals));
   if (!(topLevel instanceof LuaError)) return topLevel;
   throw invalidScriptError(`Error compiling function: ${toText(topLevel.value)}`);
 }
 
 /** Returns a native function that instantiates the library afresh and calls the named function. */
-export function functionEntryPoint(topLevel: Closure, name: string): Native {
+export function functionEntryPoint(topLevel: Closure, name: string): NativeFunction {
   return (args) => {
     const redis = redisState();
     const { warn } = redis;
@@ -128,13 +128,13 @@ function registeredBy(topLevel: Closure): ReadonlyMap<string, Registration> {
   return found;
 }
 
-function register(args: Arguments): Results {
+function register(args: Arguments): CallResults {
   const { open } = registry();
   if (open === undefined)
     throwRedisError(`${registerName} can only be called on FUNCTION LOAD command`);
   if (args.length < 1 || args.length > 2)
     throwRedisError(`wrong number of arguments to ${registerName}`);
-  allocate(REGISTRATION_BYTES);
+  chargeAllocation(REGISTRATION_BYTES);
   const registration = args.length === 1 ? fromNamed(args) : fromPositional(args);
   const fault = faultOfName(registration.info.name);
   if (fault !== undefined) throwRedisError(fault);
@@ -184,7 +184,7 @@ function flagsIn(list: Value): readonly string[] {
       `flags argument to ${registerName} must be a table representing function flags`,
     );
   }
-  spend(list.items.length * knownScriptFlags.length);
+  chargeSteps(list.items.length * knownScriptFlags.length);
   const given = list.items.map((item) => toText(item)?.slice(0, NAME_BYTES_MAX).toLowerCase());
   if (!given.every((flag = "") => knownScriptFlags.includes(flag)))
     throwRedisError("unknown flag given");

@@ -2,11 +2,16 @@
 import { createHash } from "node:crypto";
 import { must } from "../../base/assert.ts";
 import type { Arguments } from "../../lua/library/arguments.ts";
-import { allocate, checkTime, reserveStack, spend } from "../../lua/runtime/meter.ts";
-import { beforeZero, formatNumber, toNumber, toText } from "../../lua/runtime/numbers.ts";
-import { LuaError, perRun } from "../../lua/runtime/state.ts";
+import {
+  chargeAllocation,
+  checkDeadline,
+  reserveStack,
+  chargeSteps,
+} from "../../lua/runtime/meter.ts";
+import { truncateAtNul, formatNumber, toNumber, toText } from "../../lua/runtime/numbers.ts";
+import { LuaError, lazyPerRun } from "../../lua/runtime/state.ts";
 import { noValues, Table } from "../../lua/runtime/values.ts";
-import type { Results, Value } from "../../lua/runtime/values.ts";
+import type { CallResults, Value } from "../../lua/runtime/values.ts";
 
 const COMMAND_STEPS = 100;
 const WORD_BYTES = 100;
@@ -30,7 +35,7 @@ interface RedisState {
   version: 2 | 3;
 }
 
-export const redisState = perRun<RedisState>(() => {
+export const redisState = lazyPerRun<RedisState>(() => {
   return { host: undefined, warn: undefined, version: 2 };
 });
 
@@ -64,8 +69,8 @@ export const redisFields: Readonly<Record<string, Value>> = {
   sha1hex: (args) => {
     if (args.length !== 1) throwRedisError("wrong number of arguments");
     const text = toText(args[0]) ?? "";
-    spend(COMMAND_STEPS + (text.length >> 2));
-    allocate(WORD_BYTES);
+    chargeSteps(COMMAND_STEPS + (text.length >> 2));
+    chargeAllocation(WORD_BYTES);
     return sha1Hex(text);
   },
   setresp: (args) => {
@@ -110,7 +115,7 @@ function callCommand(args: Value[]): Value {
   if (words instanceof Table) return words;
   const { host, version } = redisState();
   const reply = must(host).call(words, version);
-  checkTime();
+  checkDeadline();
   return reply;
 }
 
@@ -132,8 +137,8 @@ function wordsOf(args: Value[]): readonly string[] | Table {
     args[at] = word;
     bytes += WORD_BYTES + word.length;
   }
-  spend(COMMAND_STEPS);
-  allocate(bytes);
+  chargeSteps(COMMAND_STEPS);
+  chargeAllocation(bytes);
   reserveStack();
   return args as string[];
 }
@@ -146,19 +151,19 @@ function withText(args: Arguments, reply: (text: string) => Table): Table {
 
 /** Builds an error reply. If the text has several words, the first is the error code. */
 function errorReply(given: string): Table {
-  allocate(given.length);
-  const text = beforeZero(given.startsWith("-") ? given.slice(1) : given);
+  chargeAllocation(given.length);
+  const text = truncateAtNul(given.startsWith("-") ? given.slice(1) : given);
   return text.includes(" ") ? new Table().set("err", text) : errorTable(text);
 }
 
-function log([first, ...parts]: Arguments): Results {
+function log([first, ...parts]: Arguments): CallResults {
   if (parts.length === 0) throwRedisError("redis.log() requires two arguments or more.");
   const level = Math.trunc(
     toNumber(first) ?? throwRedisError("First argument must be a number (log level)."),
   );
   if (!(level >= 0 && level <= LOG_WARNING)) throwRedisError("Invalid debug level.");
   if (level < LOG_WARNING) return noValues;
-  spend(COMMAND_STEPS * parts.length);
+  chargeSteps(COMMAND_STEPS * parts.length);
   reserveStack();
   const text = parts.flatMap((part) => toText(part)?.slice(0, LOGGED_BYTES_MAX) ?? []).join(" ");
   redisState().warn?.(Buffer.from(text.slice(0, LOGGED_BYTES_MAX), "latin1").toString());

@@ -5,11 +5,11 @@ import { CronosError } from "../../base/errors.ts";
 import { compile } from "../../lua/compiler/compile.ts";
 import { tostring } from "../../lua/library/base.ts";
 import { createGlobals } from "../../lua/library/globals.ts";
-import { call, protect } from "../../lua/runtime/calls.ts";
+import { call, protectedCall } from "../../lua/runtime/calls.ts";
 import { toText } from "../../lua/runtime/numbers.ts";
 import { LuaError } from "../../lua/runtime/state.ts";
-import { firstOf, readOnlyTable, Table } from "../../lua/runtime/values.ts";
-import type { Closure, Native, Value } from "../../lua/runtime/values.ts";
+import { firstResult, readOnlyTable, Table } from "../../lua/runtime/values.ts";
+import type { Closure, NativeFunction, Value } from "../../lua/runtime/values.ts";
 import { errorCountedField, redisFields } from "./redis-library.ts";
 
 export const knownScriptFlags: readonly string[] = [
@@ -29,7 +29,7 @@ export interface Script {
   readonly source: string;
   /** The flags from the shebang line, or undefined if there is no such line. */
   readonly flags: readonly string[] | undefined;
-  readonly main: Closure | Native;
+  readonly main: Closure | NativeFunction;
   /**
    * Set for a library function, which gets keys and arguments as parameters. `source` is then its
    * library.
@@ -42,7 +42,7 @@ export function compileScript(source: string, sha: string): Script {
   const start = source.startsWith("#!") ? source.indexOf("\n") : 0;
   if (start < 0) throw invalidScriptError("Invalid script shebang");
   const flags = start === 0 ? undefined : flagsOf(source.slice(0, start));
-  const main = protect(() => compile(source.slice(start), "user_script", globals));
+  const main = protectedCall(() => compile(source.slice(start), "user_script", globals));
   if (!(main instanceof LuaError)) return { sha, source, flags, main };
   throw invalidScriptError(`Error compiling script (new function): ${toText(main.value)}`);
 }
@@ -80,8 +80,8 @@ export function callScript(
   const tables = [new Table(keys.slice()), new Table(args.slice())];
   globals.set("KEYS", tables[0]).set("ARGV", tables[1]);
   try {
-    const outcome = protect(() => call(main, functionName === undefined ? [] : tables));
-    if (!(outcome instanceof LuaError)) return firstOf(outcome);
+    const outcome = protectedCall(() => call(main, functionName === undefined ? [] : tables));
+    if (!(outcome instanceof LuaError)) return firstResult(outcome);
     const { value, site } = outcome;
     const isCounted = value instanceof Table && value.get(errorCountedField);
     const position = site === undefined ? "" : `, on @${site.chunk}:${site.line}.`;

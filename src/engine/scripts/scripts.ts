@@ -6,7 +6,7 @@ import { getHeapStatistics } from "node:v8";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { SOURCE_BYTES_MAX } from "../../lua/compiler/parse.ts";
 import { LimitExceeded } from "../../lua/runtime/meter.ts";
-import type { Gauges, Limits } from "../../lua/runtime/meter.ts";
+import type { ResourceGauges, Limits } from "../../lua/runtime/meter.ts";
 import { runLua } from "../../lua/runtime/state.ts";
 import type { Value } from "../../lua/runtime/values.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -86,7 +86,7 @@ export class Scripts {
   });
   readonly #shard: Shard;
   readonly #random: Random;
-  readonly #gauges: Gauges;
+  readonly #gauges: ResourceGauges;
   readonly #warnings: ThrottledWarnings;
   readonly #warn: (message: string) => void;
   /** The compiled scripts by SHA-1, least recently used first. */

@@ -1,5 +1,5 @@
 /** Resolves the name of a namespace to its id, and caches the result until namespaces change. */
-import { baseId, basePath } from "../../models/namespaces/databases.ts";
+import { baseNamespaceId, baseNamespacePath } from "../../models/namespaces/databases.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { globalNamespace } from "../common/session-namespace.ts";
 import type { SessionNamespace } from "../common/session-namespace.ts";
@@ -40,7 +40,7 @@ export class NamespaceLookup {
     const state = this.#state;
     if (state.assumed?.name === this.#namespace.name) {
       const live = requireLiveNamespace(state.assumed);
-      state.assumedPaths.set(baseId(live.id), basePath(live.name));
+      state.assumedPaths.set(baseNamespaceId(live.id), baseNamespacePath(live.name));
       return live;
     }
     if (state.namespaces.version !== this.#version) this.#refresh();

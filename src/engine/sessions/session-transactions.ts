@@ -6,8 +6,8 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import {
   findOutcome,
-  rememberDone,
-  settleOutcome,
+  recordCommitted,
+  findOutcomeOrAbort,
   TOKEN_ROWS_BYTES,
 } from "../../models/commits/commit-tokens.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
@@ -116,7 +116,7 @@ export class SessionTransactions {
     this.#session.useTransaction(undefined);
     try {
       if (token !== undefined && transaction.hasWrites) {
-        transaction.atCommit((tx) => void rememberDone(tx, token), TOKEN_ROWS_BYTES);
+        transaction.atCommit((tx) => void recordCommitted(tx, token), TOKEN_ROWS_BYTES);
       }
       return await transaction.commit(through);
     } catch (error) {
@@ -147,7 +147,7 @@ export class SessionTransactions {
     const { shard } = this.#parts;
     // Try a read first, which also works while the database is read-only.
     const known = findOutcome(shard.current, token, shard.now);
-    return known ?? (await shard.execute((tx) => settleOutcome(tx, token)));
+    return known ?? (await shard.execute((tx) => findOutcomeOrAbort(tx, token)));
   }
 
   /** Rolls back the transaction. The reply still waits until the data that it read is durable. */

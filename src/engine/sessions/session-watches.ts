@@ -7,7 +7,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
-import { typeRowOf } from "../../models/keys/key-types.ts";
+import { keyTypeInfoOfHeader } from "../../models/keys/key-types.ts";
 import { findHeader } from "../../models/keys/keys.ts";
 import type { KeyContext } from "../../models/keys/keys.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -117,7 +117,7 @@ export class SessionWatches {
       const shown = durable.get(row);
       if (newest === undefined || shown === undefined) return newest !== shown;
       // A collection's elements can change without changing its header.
-      if (typeRowOf(newest).rowsBy !== undefined) return true;
+      if (keyTypeInfoOfHeader(newest).rowsBy !== undefined) return true;
       return newest !== shown && Buffer.compare(newest, shown) !== 0;
     });
   }

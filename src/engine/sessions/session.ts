@@ -9,7 +9,7 @@ import type { WallTimeMs } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
 import { namespacesBelow } from "../../models/namespaces/namespaces.ts";
-import { ZSpace } from "../../models/zmap/rows.ts";
+import { ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 import type { PendingWrites } from "../../shard/batch.ts";
@@ -65,7 +65,7 @@ export class Session {
   #namespace: NamespaceLookup;
   #context: CallContext;
   #isClosed = false;
-  #zmap = new ZSpace(globalNamespace.id);
+  #zmap = new ZMapKeyspace(globalNamespace.id);
   readonly #transactions: SessionTransactions;
   readonly #watches: SessionWatches;
   #random: Random | undefined;
@@ -158,10 +158,10 @@ export class Session {
   }
 
   /** The row range of the current namespace's ordered map. */
-  get zmap(): ZSpace {
+  get zmap(): ZMapKeyspace {
     const { id } = this.namespace;
     this.checkMap?.(id);
-    if (this.#zmap.namespaceId !== id) this.#zmap = new ZSpace(id);
+    if (this.#zmap.namespaceId !== id) this.#zmap = new ZMapKeyspace(id);
     return this.#zmap;
   }
 

@@ -1,5 +1,5 @@
 /** The custom headers of a webhook. Their values are often secrets, so no error contains one. */
-import { invalid } from "../../base/invalid-argument.ts";
+import { invalidField } from "../../base/invalid-argument.ts";
 
 const HEADERS_MAX = 32;
 const CHARACTERS_MAX = 8192;
@@ -26,19 +26,23 @@ export function customHeaders(given: Readonly<Record<string, string>>): Record<s
   const entries = Object.entries(given);
   if (entries.length > HEADERS_MAX || entries.flat().join("").length > CHARACTERS_MAX) {
     const expected = `at most ${HEADERS_MAX} headers with ${CHARACTERS_MAX} characters in total`;
-    throw invalid("headers", undefined, expected);
+    throw invalidField("headers", undefined, expected);
   }
   const headers = new Map<string, string>();
   for (const [givenName, value] of entries) {
     if (!namePattern.test(givenName)) {
-      throw invalid("header name", undefined, "a letter or digit, then letters, digits, - _ or .");
+      throw invalidField(
+        "header name",
+        undefined,
+        "a letter or digit, then letters, digits, - _ or .",
+      );
     }
     const name = givenName.toLowerCase();
     if (reservedNames.has(name) || reservedPrefixes.some((prefix) => name.startsWith(prefix))) {
-      throw invalid("header", name, "a name that is not reserved for the server");
+      throw invalidField("header", name, "a name that is not reserved for the server");
     }
-    if (headers.has(name)) throw invalid("header", name, "each name only once");
-    if (!valuePattern.test(value)) throw invalid("header", name, "a value of printable ASCII");
+    if (headers.has(name)) throw invalidField("header", name, "each name only once");
+    if (!valuePattern.test(value)) throw invalidField("header", name, "a value of printable ASCII");
     headers.set(name, value);
   }
   return Object.fromEntries(headers);

@@ -2,20 +2,20 @@
  * Sends a webhook request with its event's trace context, even if the server itself is not tracing.
  */
 import { SpanKind, SpanStatusCode } from "@opentelemetry/api";
-import { activeTrace, readTrace, traceFields } from "../../ports/trace-context.ts";
-import type { Carrier } from "../../ports/trace-context.ts";
+import { activeTrace, parseTraceContext, traceFields } from "../../ports/trace-context.ts";
+import type { TraceCarrier } from "../../ports/trace-context.ts";
 import { inSpan, isTracing } from "../../ports/tracing.ts";
 import type { WebhookSender, WebhookPost, WebhookResponse } from "./webhook.ts";
 
 export function tracedPost(
   outbound: WebhookSender,
   post: WebhookPost,
-  meta: Carrier,
+  meta: TraceCarrier,
 ): Promise<WebhookResponse> {
   const send = (): Promise<WebhookResponse> => {
     // The context is parsed and reformatted, because `meta` may contain text that is unsafe in a
     // header.
-    const published = readTrace(meta);
+    const published = parseTraceContext(meta);
     const fields = activeTrace() ?? (published && traceFields(published));
     return outbound.post({ ...post, headers: { ...post.headers, ...fields } });
   };

@@ -2,7 +2,7 @@
  * The operations that change a workflow run from outside: start, signal, wake, cancel and retry.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { pushTo } from "../../base/maps.ts";
+import { pushToMapList } from "../../base/maps.ts";
 import { isUnfinished } from "../../models/events/changes/event-state.ts";
 import type { Awaitable, JobStore, JobTransaction } from "../job-store.ts";
 import { resolveAll, andThen } from "../job-store.ts";
@@ -68,7 +68,7 @@ export function notifyParentAndChildren(
   { parent, steps }: Pick<RunRecord, "parent" | "steps">,
 ): Awaitable<unknown> {
   const children = new Map<string, string[]>();
-  for (const { child } of steps) if (child) pushTo(children, child.workflow, child.id);
+  for (const { child } of steps) if (child) pushToMapList(children, child.workflow, child.id);
   const changes = Array.from(children, ([workflow, ids]): unknown => {
     const ended = { _id: { $in: ids }, finishedAt: { $exists: true } };
     const expiresAt = { $add: [new Date(tx.now), "$retentionMs"] };

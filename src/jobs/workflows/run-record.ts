@@ -13,7 +13,7 @@
  * field names mean nothing to the query language.
  */
 import { invalidArgument } from "../../base/invalid-argument.ts";
-import { thrownStack, thrownText } from "../../base/thrown-text.ts";
+import { formatTruncatedStack, formatErrorSummary } from "../../base/thrown-text.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import type { WorkflowState, WorkflowStep } from "../../engine/library/workflows-api.ts";
 import { StepError } from "./step-error.ts";
@@ -126,8 +126,8 @@ export function runEndTimes({ retentionMs }: RunRecord, now: number) {
 
 export function errorFields(thrown: unknown): { error: string; stack?: string } {
   const own = thrown instanceof StepError ? thrown : undefined;
-  const error = own?.message ?? thrownText(thrown);
-  const stack = typeof own?.cause === "string" ? own.cause : thrownStack(thrown);
+  const error = own?.message ?? formatErrorSummary(thrown);
+  const stack = typeof own?.cause === "string" ? own.cause : formatTruncatedStack(thrown);
   return {
     error: error.slice(0, historyLimits.errorCharacters).toWellFormed(),
     ...(stack ? { stack: stack.slice(0, historyLimits.stackCharacters).toWellFormed() } : {}),

@@ -5,7 +5,7 @@
 import { must } from "../../base/assert.ts";
 import type { ErrorCode } from "../../base/errors.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { isPermanent } from "../../base/permanent-error.ts";
+import { isPermanentError } from "../../base/permanent-error.ts";
 import type { EventDelivery } from "../../engine/events/events-api.ts";
 import type { Retry } from "../../engine/events/results-api.ts";
 import { backoffOf } from "../../models/events/messages/retry-policy.ts";
@@ -225,7 +225,7 @@ export class StepRunner {
     const now = this.#parts.now();
     const step = this.#history.at(index);
     const failures = step.failures + 1;
-    if (isPermanent(error) || failures >= (retry.attempts ?? ATTEMPTS_DEFAULT)) {
+    if (isPermanentError(error) || failures >= (retry.attempts ?? ATTEMPTS_DEFAULT)) {
       this.#history.put(index, { ...step, failures });
       this.#history.end(index, errorFields(error), now);
       this.#plans.delete(index);

@@ -28,7 +28,7 @@ import { backoffMs } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { fenceSpan } from "./fence.ts";
-import { recordOf, streamCorruption } from "./message.ts";
+import { decodeRecordMessage, streamCorruption } from "./message.ts";
 import type { PublishOutcome, ShardStream, StreamMessage } from "./shard-stream.ts";
 import { fencedError } from "./take-over.ts";
 
@@ -38,7 +38,7 @@ const backoff = { firstMs: 20, maxMs: 250 };
  * How long acknowledged messages may seem missing before they count as lost. This exceeds the time
  * for which a partitioned server still believes that it leads the stream.
  */
-const shortMsMax = 20_000;
+const missingMessagesMsMax = 20_000;
 
 /**
  * The limit on unacknowledged bytes, which only a single record may exceed. More data would wait in
@@ -83,12 +83,12 @@ export class AppendQueue {
   readonly #options: AppendQueueOptions;
   readonly #entries: QueueEntry[] = [];
   #unansweredBytes = 0;
-  #isDoubtful = false;
+  #isInDoubt = false;
   /**
    * The monotonic time since which acknowledged messages have been missing from the end of the
    * stream.
    */
-  #shortSince: number | undefined;
+  #missingSince: number | undefined;
   /** The newest record that was acknowledged. */
   #previous: Pick<OutgoingRecord, "sequence" | "crc"> | undefined;
   #onEmpty: (() => void) | undefined;
@@ -115,7 +115,7 @@ export class AppendQueue {
         outcome: undefined,
       };
       this.#entries.push(entry);
-      if (!this.#isDoubtful) this.#sendWaiting();
+      if (!this.#isInDoubt) this.#sendWaiting();
     });
   }
 
@@ -149,14 +149,14 @@ export class AppendQueue {
     entry.sending = stream.publish(sequence, fence, data).then((outcome) => {
       this.#unansweredBytes -= data.length;
       entry.outcome = outcome;
-      if (!this.#isDoubtful) this.#onAnswer(outcome);
+      if (!this.#isInDoubt) this.#onReply(outcome);
     });
   }
 
-  #onAnswer(outcome: PublishOutcome): void {
+  #onReply(outcome: PublishOutcome): void {
     this.#takeStored();
     if (outcome.kind !== "stored" && this.#entries.length > 0) {
-      this.#isDoubtful = true;
+      this.#isInDoubt = true;
       void this.#resolveDoubt();
     } else this.#sendWaiting();
   }
@@ -175,7 +175,7 @@ export class AppendQueue {
   #takeOldest(): void {
     const entry = this.#entries.shift();
     assert(entry !== undefined, "The oldest append must be in the queue");
-    this.#shortSince = undefined;
+    this.#missingSince = undefined;
     this.#previous = { sequence: entry.record.sequence, crc: entry.record.crc };
     this.#options.onDurable(entry.record, this.#options.clock.monotonic() - entry.queuedAt);
     entry.resolve();
@@ -186,13 +186,13 @@ export class AppendQueue {
     for (let retries = 0; ; retries++) {
       await Promise.all(this.#entries.map((entry) => entry.sending));
       this.#takeStored();
-      const failure = this.#refusal() ?? (await this.#lookBack());
+      const failure = this.#refusal() ?? (await this.#checkStream());
       if (failure !== undefined) this.#fail(failure);
       if (this.#entries.every((entry) => entry.sending === undefined)) break;
       await sleep(this.#options.clock, backoffMs(backoff, retries));
       // Do not resend while messages seem lost. Another writer could refill the stream, and our
       // sequence condition would then match by accident.
-      if (this.#shortSince !== undefined) continue;
+      if (this.#missingSince !== undefined) continue;
       for (const entry of this.#entries) {
         if (isStored(entry)) continue;
         entry.sending = undefined;
@@ -200,7 +200,7 @@ export class AppendQueue {
       }
       this.#sendWaiting();
     }
-    this.#isDoubtful = false;
+    this.#isInDoubt = false;
     this.#sendWaiting();
   }
 
@@ -217,7 +217,7 @@ export class AppendQueue {
    * Reads the stream and resolves the in-doubt appends that were stored. Returns an error if the
    * remaining appends cannot succeed.
    */
-  async #lookBack(): Promise<CronosError | undefined> {
+  async #checkStream(): Promise<CronosError | undefined> {
     for (;;) {
       const oldest = this.#entries[0];
       if (oldest?.sending === undefined) return undefined;
@@ -227,7 +227,7 @@ export class AppendQueue {
         .get(oldest.record.sequence, "leader")
         .catch(() => null);
       if (this.#entries[0] !== oldest) return undefined;
-      if (message === null) return this.#removal(oldest.record);
+      if (message === null) return this.#checkMissingRecord(oldest.record);
       const failure = this.#mismatch(oldest.record, message);
       if (failure !== undefined) return failure;
       this.#takeOldest();
@@ -238,29 +238,29 @@ export class AppendQueue {
    * Checks why a record is missing. Returns an error if the stream has lost messages, or if another
    * writer has trimmed the sequence, so that its outcome can never be determined.
    */
-  async #removal({ sequence }: OutgoingRecord): Promise<CronosError | undefined> {
+  async #checkMissingRecord({ sequence }: OutgoingRecord): Promise<CronosError | undefined> {
     const state = await this.#options.stream.state().catch(() => undefined);
     if (state === undefined) return undefined;
-    if (state.lastSequence < sequence - 1) return this.#loss(state.lastSequence);
-    this.#shortSince = undefined;
-    if (state.firstSequence <= sequence) return this.#replacement();
+    if (state.lastSequence < sequence - 1) return this.#checkLostMessages(state.lastSequence);
+    this.#missingSince = undefined;
+    if (state.firstSequence <= sequence) return this.#checkReplacedRecord();
     return this.#unknownError("another writer has taken over the stream and removed its records");
   }
 
   /**
    * Returns an error if the stream has lost our newest acknowledged record and reused its sequence.
    */
-  async #replacement(): Promise<CronosError | undefined> {
+  async #checkReplacedRecord(): Promise<CronosError | undefined> {
     const previous = this.#previous;
     if (previous === undefined) return undefined;
     const message = await this.#options.stream.get(previous.sequence, "leader").catch(() => null);
     return message === null ? undefined : this.#mismatch(previous, message);
   }
 
-  /** Returns CORRUPTION once acknowledged messages have been missing for `shortMsMax`. */
-  #loss(lastSequence: number): CronosError | undefined {
+  /** Returns CORRUPTION once acknowledged messages have been missing for `missingMessagesMsMax`. */
+  #checkLostMessages(lastSequence: number): CronosError | undefined {
     const now = this.#options.clock.monotonic();
-    if (now - (this.#shortSince ??= now) < shortMsMax) return undefined;
+    if (now - (this.#missingSince ??= now) < missingMessagesMsMax) return undefined;
     const problem = "acknowledged messages after it are gone";
     return streamCorruption(this.#options.stream.name, lastSequence, problem);
   }
@@ -272,7 +272,7 @@ export class AppendQueue {
     const { stream, fence, epoch } = this.#options;
     if (message.fence !== fence) return fencedError(stream, { epoch });
     try {
-      if (recordOf(stream, message).crc === record.crc) return undefined;
+      if (decodeRecordMessage(stream, message).crc === record.crc) return undefined;
     } catch (error) {
       return toCronosError(error);
     }

@@ -15,7 +15,7 @@ export const defaultClusterName = "default";
  */
 export const clusterNamePattern = /^[a-z0-9][a-z0-9_-]{0,31}$/;
 
-export interface InCluster {
+export interface ClusterNameOptions {
   /** Default: defaultClusterName. */
   readonly clusterName?: string | undefined;
 }
@@ -24,7 +24,7 @@ export interface InCluster {
  * Returns the cluster's prefix, which starts each stream name and is the first token of each
  * subject.
  */
-export function prefixOf({ clusterName = defaultClusterName }: InCluster): string {
+export function clusterPrefixOf({ clusterName = defaultClusterName }: ClusterNameOptions): string {
   return clusterName === defaultClusterName ? "cronosdb" : `cronosdb-${clusterName}`;
 }
 
@@ -32,6 +32,8 @@ export function prefixOf({ clusterName = defaultClusterName }: InCluster): strin
  * Returns the prefix of reply subjects, which is per cluster because replies also contain data. The
  * default cluster keeps NATS's default, which existing permissions allow.
  */
-export function inboxPrefixOf({ clusterName = defaultClusterName }: InCluster): string {
-  return clusterName === defaultClusterName ? "_INBOX" : `${prefixOf({ clusterName })}.inbox`;
+export function inboxPrefixOf({ clusterName = defaultClusterName }: ClusterNameOptions): string {
+  return clusterName === defaultClusterName
+    ? "_INBOX"
+    : `${clusterPrefixOf({ clusterName })}.inbox`;
 }

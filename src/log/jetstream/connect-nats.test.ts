@@ -7,7 +7,7 @@ import { startBroker } from "../../../test/support/one-broker.ts";
 import { requireServer } from "../../../test/support/real-server.ts";
 import { until } from "../../../test/support/until.ts";
 import { connectNats } from "./connect-nats.ts";
-import { isNatsAddress, shownAddress } from "./nats-address.ts";
+import { isNatsAddress, redactNatsAddress } from "./nats-address.ts";
 
 test("isNatsAddress() accepts a host with an optional port and user", () => {
   const cases: readonly (readonly [string, boolean])[] = [
@@ -30,9 +30,9 @@ test("isNatsAddress() accepts a host with an optional port and user", () => {
     ["me:100%@a", false],
   ];
   for (const [text, isAddress] of cases) assert.equal(isNatsAddress(text), isAddress, text);
-  assert.equal(shownAddress("nats://me:secret@a:4222"), "nats://a:4222");
-  assert.equal(shownAddress("me:secret@a"), "a");
-  assert.equal(shownAddress("a:4222"), "a:4222");
+  assert.equal(redactNatsAddress("nats://me:secret@a:4222"), "nats://a:4222");
+  assert.equal(redactNatsAddress("me:secret@a"), "a");
+  assert.equal(redactNatsAddress("a:4222"), "a:4222");
 });
 
 test("connectNats() gives name and password to servers that ask for them", async (t) => {

@@ -8,10 +8,10 @@ import type { PeerCertificate } from "node:tls";
 import { connect, jwtAuthenticator, nkeyAuthenticator } from "@nats-io/transport-node";
 import type { ConnectionOptions, NatsConnection } from "@nats-io/transport-node";
 import { isError } from "../../base/any-realm.ts";
-import { inboxPrefixOf, prefixOf } from "./cluster-name.ts";
-import type { InCluster } from "./cluster-name.ts";
-import { hostAndPort, readNatsAddress, shownAddress } from "./nats-address.ts";
-import { REQUEST_MS } from "./shard-stream.ts";
+import { inboxPrefixOf, clusterPrefixOf } from "./cluster-name.ts";
+import type { ClusterNameOptions } from "./cluster-name.ts";
+import { hostAndPort, readNatsAddress, redactNatsAddress } from "./nats-address.ts";
+import { NATS_REQUEST_TIMEOUT_MS } from "./shard-stream.ts";
 
 /**
  * The handshake timeout, in request timeouts. It is short so that a hung server is soon skipped.
@@ -47,14 +47,14 @@ export interface ServerPreference {
   next: string | undefined;
 }
 
-export interface NatsOptions extends InCluster {
+export interface NatsOptions extends ClusterNameOptions {
   readonly tls?: NatsTls | undefined;
   /**
    * Returns the credentials. It is called for each connection to allow rotation, and must not
    * throw.
    */
   readonly credentials?: (() => NatsCredentials) | undefined;
-  /** The request timeout. Default: REQUEST_MS. */
+  /** The request timeout. Default: NATS_REQUEST_TIMEOUT_MS. */
   readonly timeoutMs?: number | undefined;
 }
 
@@ -70,8 +70,8 @@ export async function connectNats(
   options: NatsOptions = {},
   preference?: ServerPreference,
 ): Promise<NatsConnection> {
-  await reachOne(servers, options);
-  const access = accessOf(servers, options, preference);
+  await checkAnyServerReachable(servers, options);
+  const access = connectionOptionsOf(servers, options, preference);
   const connection = await connect({
     ...access,
     maxReconnectAttempts: -1,
@@ -97,7 +97,10 @@ function restoreServers(connection: NatsConnection, servers: readonly string[]):
  * Checks that at least one server is reachable, or rejects with the errors of all servers. The main
  * connection retries forever, so it would hide a problem such as a rejected certificate.
  */
-async function reachOne(servers: readonly string[], options: NatsOptions): Promise<void> {
+async function checkAnyServerReachable(
+  servers: readonly string[],
+  options: NatsOptions,
+): Promise<void> {
   const attempts = servers.map(async (server) => {
     await (await connectNatsServer([server, ...servers], options)).close();
   });
@@ -115,13 +118,17 @@ export function connectNatsServer(
   servers: readonly [string, ...string[]],
   options: NatsOptions,
 ): Promise<NatsConnection> {
-  const access = accessOf(servers, options);
+  const access = connectionOptionsOf(servers, options);
   const one = { servers: access.servers.slice(0, 1), ignoreClusterUpdates: true };
   return connect({ ...access, ...one, reconnect: false });
 }
 
-function accessOf(servers: readonly string[], options: NatsOptions, preference?: ServerPreference) {
-  const { tls, credentials, timeoutMs = REQUEST_MS } = options;
+function connectionOptionsOf(
+  servers: readonly string[],
+  options: NatsOptions,
+  preference?: ServerPreference,
+) {
+  const { tls, credentials, timeoutMs = NATS_REQUEST_TIMEOUT_MS } = options;
   const addresses = servers.map((server) => readNatsAddress(server));
   const named = addresses.find((address) => address?.user);
   const token = addresses.find((address) => address?.token)?.token;
@@ -135,12 +142,12 @@ function accessOf(servers: readonly string[], options: NatsOptions, preference?:
   };
   return {
     reconnectToServer,
-    servers: servers.map((server, at) => addresses[at]?.place ?? shownAddress(server)),
+    servers: servers.map((server, at) => addresses[at]?.place ?? redactNatsAddress(server)),
     ...(named === undefined ? {} : { user: named.user, pass: named.password }),
     ...(token === undefined ? {} : { token }),
     ...(credentials === undefined ? {} : { authenticator: authenticatorOf(credentials) }),
     ...(isTls ? { tls: tlsOptions(() => host, tls) } : {}),
-    name: prefixOf(options),
+    name: clusterPrefixOf(options),
     inboxPrefix: inboxPrefixOf(options),
     timeout: HANDSHAKE_TIMEOUTS * timeoutMs,
     // A stack trace for each request costs more than the request.

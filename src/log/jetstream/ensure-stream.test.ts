@@ -6,10 +6,10 @@ import { TimeoutError } from "@nats-io/transport-node";
 import { untilSettled } from "../../../test/support/simulated-stream.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { ensureStream } from "./ensure-stream.ts";
-import { requiredConfig } from "./stream-config.ts";
+import { requiredStreamConfig } from "./stream-config.ts";
 
 const settings = { shard: "s", replicas: 3 };
-const stream = { config: requiredConfig(settings), created: "then" } as unknown as StreamInfo;
+const stream = { config: requiredStreamConfig(settings), created: "then" } as unknown as StreamInfo;
 
 function refusal(code: number, description: string): Error {
   return new JetStreamApiError({ code: 503, err_code: code, description });

@@ -10,7 +10,7 @@ import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { backoffMs, retry } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { checkConfig, checkSettings, requiredConfig } from "./stream-config.ts";
+import { checkStreamConfig, checkStreamSettings, requiredStreamConfig } from "./stream-config.ts";
 import type { ShardStreamSettings } from "./stream-config.ts";
 
 /** JetStream's error code for "JetStream system temporarily unavailable". */
@@ -36,7 +36,7 @@ const REQUEST_TIMEOUT = { firstMs: 1_000, maxMs: 4_000 };
  */
 const CREATE_MS_MAX = 15_000;
 
-export interface StreamServers {
+export interface EnsureStreamParts {
   readonly clock: Clock;
   /** Returns the JetStream stream API with a request timeout of `timeoutMs`. */
   readonly streams: (timeoutMs: number) => Promise<Pick<StreamAPI, "add" | "info">>;
@@ -44,7 +44,7 @@ export interface StreamServers {
   readonly warn?: ((message: string) => void) | undefined;
 }
 
-type RequiredConfig = ReturnType<typeof requiredConfig>;
+type RequiredConfig = ReturnType<typeof requiredStreamConfig>;
 
 interface WantedStream extends Pick<ShardStreamSettings, "bytesMax"> {
   readonly required: RequiredConfig;
@@ -56,25 +56,29 @@ interface WantedStream extends Pick<ShardStreamSettings, "bytesMax"> {
  * its settings could lose records, and UNAVAILABLE if it cannot be created.
  */
 export async function ensureStream(
-  servers: StreamServers,
+  servers: EnsureStreamParts,
   settings: ShardStreamSettings,
 ): Promise<string> {
-  checkSettings(settings);
-  const required = requiredConfig(settings);
+  checkStreamSettings(settings);
+  const required = requiredStreamConfig(settings);
   const wanted = { required, bytesMax: settings.bytesMax };
   const { config, created } = await afterElections(servers, wanted).catch((error: unknown) => {
     const text = `Cannot open stream ${required.name}: ${String(error)}${adviceFor(error)}`;
     throw new CronosError("UNAVAILABLE", text, {
       cause: error,
       // Retrying does not help after a permission error.
-      details: { stream: required.name, replicas: settings.replicas, mayPass: !isDenied(error) },
+      details: {
+        stream: required.name,
+        replicas: settings.replicas,
+        mayPass: !isNatsPermissionError(error),
+      },
     });
   });
-  checkConfig(config, required);
+  checkStreamConfig(config, required);
   return created;
 }
 
-function afterElections(servers: StreamServers, wanted: WantedStream): Promise<StreamInfo> {
+function afterElections(servers: EnsureStreamParts, wanted: WantedStream): Promise<StreamInfo> {
   const { required } = wanted;
   const { clock, warn } = servers;
   let hasWarned = false;
@@ -90,7 +94,7 @@ function afterElections(servers: StreamServers, wanted: WantedStream): Promise<S
 }
 
 async function findOrCreate(
-  { streams }: StreamServers,
+  { streams }: EnsureStreamParts,
   { required, bytesMax }: WantedStream,
   askMs: number,
 ): Promise<StreamInfo> {
@@ -134,7 +138,7 @@ function adviceFor(error: unknown): string {
   return text ? `: ${text}` : "";
 }
 
-export function isDenied(error: unknown): boolean {
+export function isNatsPermissionError(error: unknown): boolean {
   // The NATS client sometimes wraps a request's error, so check the cause as well.
   const cause = isError(error) ? error.cause : undefined;
   return [error, cause].some((each) => each instanceof PermissionViolationError);

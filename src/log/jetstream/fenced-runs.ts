@@ -15,16 +15,16 @@ import { retry } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { fenceSpan } from "./fence.ts";
 import type { Fence } from "./fence.ts";
-import { fetchMessage, isPassing } from "./fetch-message.ts";
-import { fenceOf, isFence, recordOf } from "./message.ts";
-import type { PlacedRecord } from "./message.ts";
+import { fetchMessage, isTransientReadError } from "./fetch-message.ts";
+import { decodeFenceMessage, isFence, decodeRecordMessage } from "./message.ts";
+import type { StreamRecord } from "./message.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
 import { sequenceUnderFence } from "./stream-tail.ts";
 import type { StreamTail } from "./stream-tail.ts";
 
 /** How long reading the oldest message is retried. This matches the timeout of a takeover. */
-const lookMsMax = 30_000;
-const lookAgainMs = 100;
+const retryMsMax = 30_000;
+const retryDelayMs = 100;
 
 /** The records written under one fence. */
 export interface FencedRun {
@@ -94,21 +94,21 @@ export class FencedRuns {
  * Loads the runs for a reader, even if the newest fence was trimmed. Returns undefined for a new
  * stream.
  */
-export async function runsOfTail(
+export async function loadFencedRunsFromTail(
   stream: ShardStream,
   clock: Clock,
   { fence, head }: StreamTail,
 ): Promise<FencedRuns | undefined> {
-  if (fence !== undefined) return loadRuns(stream, clock, fence);
+  if (fence !== undefined) return loadFencedRuns(stream, clock, fence);
   if (head === undefined) return undefined;
-  const oldest = recordOf(stream, await oldestMessage(stream, clock));
+  const oldest = decodeRecordMessage(stream, await oldestMessage(stream, clock));
   return new FencedRuns([runOfRecord(head)], oldest.record.index);
 }
 
 /**
  * Loads the runs by walking back from the newest fence to the oldest one that has not been trimmed.
  */
-export async function loadRuns(
+export async function loadFencedRuns(
   stream: ShardStream,
   clock: Clock,
   newest: Fence,
@@ -117,14 +117,14 @@ export async function loadRuns(
   const fences = [newest];
   // Stop at a fence without a head record, because no records precede it.
   for (let fence = newest; fence.headSequence > 0 && fence.previous >= oldest.sequence;) {
-    fence = fenceOf(stream, await fetchMessage(stream, clock, fence.previous));
+    fence = decodeFenceMessage(stream, await fetchMessage(stream, clock, fence.previous));
     fences.unshift(fence);
   }
   const runs: FencedRun[] = fences.map(({ sequence, nextIndex }) => ({ sequence, nextIndex }));
   // Nothing was ever trimmed: the log starts with the first fence that was read.
   if (isFence(oldest)) return new FencedRuns(runs, must(fences[0]).nextIndex);
   // A trimmed stream starts with a record, whose fence may have been purged.
-  const record = recordOf(stream, oldest);
+  const record = decodeRecordMessage(stream, oldest);
   if (must(runs[0]).sequence !== record.fence) runs.unshift(runOfRecord(record));
   return new FencedRuns(runs, record.record.index);
 }
@@ -134,13 +134,14 @@ export async function loadRuns(
  * lagging server reports a message that was already purged.
  */
 function oldestMessage(stream: ShardStream, clock: Clock): Promise<StreamMessage> {
-  const isTransient = (error: unknown): boolean => isPassing(error) && !stream.isClosed();
-  return retry(clock, { firstMs: lookAgainMs, forMs: lookMsMax, isTransient }, async () => {
+  const isTransient = (error: unknown): boolean =>
+    isTransientReadError(error) && !stream.isClosed();
+  return retry(clock, { firstMs: retryDelayMs, forMs: retryMsMax, isTransient }, async () => {
     const { firstSequence } = await stream.state();
     return fetchMessage(stream, clock, firstSequence);
   });
 }
 
-function runOfRecord({ sequence, fence, record }: PlacedRecord): FencedRun {
+function runOfRecord({ sequence, fence, record }: StreamRecord): FencedRun {
   return { sequence: fence, nextIndex: logIndex(record.index - (sequence - fence - fenceSpan)) };
 }

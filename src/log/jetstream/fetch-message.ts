@@ -7,7 +7,7 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { retry } from "../../ports/backoff.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { streamCorruption } from "./message.ts";
 import { feedSilenceMsMax } from "./shard-stream.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
@@ -57,14 +57,14 @@ export async function* fetchMessages(
       next = message.sequence + 1;
     }
   }
-  yield* askForMessages(stream, clock, { from: next, to });
+  yield* requestMessages(stream, clock, { from: next, to });
 }
 
 /**
  * Returns whether an error may be transient: no reply, or a lagging server reported a purged
  * message.
  */
-export function isPassing(error: unknown): boolean {
+export function isTransientReadError(error: unknown): boolean {
   return isCronosError(error, "UNAVAILABLE") || isCronosError(error, "OUT_OF_RANGE");
 }
 
@@ -79,7 +79,9 @@ async function* feedMessages(
   const feed = stream.follow(from);
   try {
     for (let next = from, quiet = 0; next <= to;) {
-      const messages = await within(clock, feedSilenceMsMax, feed.next()).catch(() => undefined);
+      const messages = await awaitWithTimeout(clock, feedSilenceMsMax, feed.next()).catch(
+        () => undefined,
+      );
       quiet = messages?.length === 0 ? quiet + 1 : 0;
       if (messages === undefined || quiet === 2) return;
       for (const message of messages) {
@@ -94,7 +96,7 @@ async function* feedMessages(
 }
 
 /** Reads a range with one request per message, keeping several requests in flight. */
-async function* askForMessages(
+async function* requestMessages(
   stream: ShardStream,
   clock: Clock,
   { from, to }: { from: number; to: number },

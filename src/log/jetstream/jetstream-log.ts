@@ -3,7 +3,7 @@
  * leader.
  *
  *   append ──> AppendQueue (append-queue.ts) ──> ShardStream ──> three servers
- *   open, recover ──> takeOver (take-over.ts): places a fence, after which only we write
+ *   open, recover ──> takeOverStream (take-over.ts): places a fence, after which only we write
  *   read, trim ──> FencedRuns (fenced-runs.ts): index → sequence
  *
  * A failed append breaks the log until recover() succeeds. FENCED and CORRUPTION break it
@@ -27,19 +27,19 @@ import { bodyBytesMax } from "../segments/segment-appender.ts";
 import { AppendQueue } from "./append-queue.ts";
 import type { OutgoingRecord } from "./append-queue.ts";
 import { fenceSpan, writerIdBytes } from "./fence.ts";
-import { loadRuns } from "./fenced-runs.ts";
+import { loadFencedRuns } from "./fenced-runs.ts";
 import type { FencedRuns } from "./fenced-runs.ts";
-import { recordOf, streamCorruption } from "./message.ts";
-import type { PlacedRecord } from "./message.ts";
-import { knownMessages } from "./known-messages.ts";
-import { compareHistory, endsEarly, markOf } from "./own-history.ts";
-import type { OwnHistory } from "./own-history.ts";
+import { decodeRecordMessage, streamCorruption } from "./message.ts";
+import type { StreamRecord } from "./message.ts";
+import { withMessageCache } from "./known-messages.ts";
+import { compareHistory, streamEndsEarlyError, recordIdentityOf } from "./own-history.ts";
+import type { LocalHistory } from "./own-history.ts";
 import { readRecords } from "./read-records.ts";
 import type { ShardStream } from "./shard-stream.ts";
 import { endOfLog } from "./stream-tail.ts";
-import type { LogPlace } from "./stream-tail.ts";
-import { takeOver } from "./take-over.ts";
-import type { Claim, OwnTail } from "./take-over.ts";
+import type { RecordIndexAndCrc } from "./stream-tail.ts";
+import { takeOverStream } from "./take-over.ts";
+import type { WriterClaim, ClaimedStreamTail } from "./take-over.ts";
 
 /** How long close() waits for appends in doubt. */
 const closeMsMax = 5_000;
@@ -53,11 +53,11 @@ export interface StreamLogOptions {
   /** Called when this process has permanently lost the ability to write the log. */
   readonly onEnd?: (cause: CronosError) => void;
   /** The index and checksum after which the log starts, if the stream has no records yet. */
-  readonly begin?: LogPlace;
+  readonly begin?: RecordIndexAndCrc;
   /**
    * The records that this node has applied. If set, opening fails unless the stream continues them.
    */
-  readonly history?: OwnHistory;
+  readonly history?: LocalHistory;
 }
 
 export interface StreamLog extends Log {
@@ -68,20 +68,21 @@ export interface StreamLog extends Log {
 /** Opens the log and becomes the stream's only writer. Throws FENCED, CORRUPTION or UNAVAILABLE. */
 export async function openStreamLog(options: StreamLogOptions): Promise<StreamLog> {
   const { clock, history } = options;
-  const stream = knownMessages(options.stream);
+  const stream = withMessageCache(options.stream);
   const writer = options.random.bytes(writerIdBytes);
-  const tail = await takeOver(stream, clock, {
+  const tail = await takeOverStream(stream, clock, {
     epoch: options.epoch,
     writer,
     expectedFence: undefined,
     begin: options.begin,
   });
-  const runs = await loadRuns(stream, clock, tail.fence);
+  const runs = await loadFencedRuns(stream, clock, tail.fence);
   const own = history?.newest;
   const found = own && (await compareHistory(own, { stream, clock, tail, runs }));
   // The tail ends with our own fence, so a lagging server cannot explain the missing records.
-  if (own && found === "shorter") throw endsEarly(stream, own.index, endOfLog(tail).index);
-  if (tail.head !== undefined && found !== "trimmed") history?.add(markOf(tail.head));
+  if (own && found === "shorter")
+    throw streamEndsEarlyError(stream, own.index, endOfLog(tail).index);
+  if (tail.head !== undefined && found !== "trimmed") history?.add(recordIdentityOf(tail.head));
   return new JetstreamLog(options, tail, runs);
 }
 
@@ -100,11 +101,11 @@ class JetstreamLog implements StreamLog {
   #tipCrc: number;
   #tipIndex: number;
   #broken: CronosError | undefined;
-  #claim: Claim | undefined;
+  #claim: WriterClaim | undefined;
   #isClosed = false;
   #syncCount = 0;
 
-  constructor(options: StreamLogOptions, tail: OwnTail, runs: FencedRuns) {
+  constructor(options: StreamLogOptions, tail: ClaimedStreamTail, runs: FencedRuns) {
     const { index, crc } = endOfLog(tail);
     this.#options = options;
     this.#runs = runs;
@@ -158,7 +159,7 @@ class JetstreamLog implements StreamLog {
   read(from: LogIndex): AsyncIterable<LogRecord> {
     this.#assertOpen();
     const { stream, clock } = this.#options;
-    return withoutPlaces(readRecords(stream, clock, { runs: this.#runs, from, to: this.head }));
+    return plainRecords(readRecords(stream, clock, { runs: this.#runs, from, to: this.head }));
   }
 
   /**
@@ -185,7 +186,7 @@ class JetstreamLog implements StreamLog {
   async recover(): Promise<void> {
     this.#assertOpen();
     if (this.#broken === undefined) return;
-    if (isForGood(this.#broken)) throw this.#broken;
+    if (isPermanentFailure(this.#broken)) throw this.#broken;
     const { stream, clock, random } = this.#options;
     // Reuse the claim across attempts, so that we recognize a fence from an attempt with an unknown
     // outcome.
@@ -194,7 +195,7 @@ class JetstreamLog implements StreamLog {
       writer: random.bytes(writerIdBytes),
       expectedFence: this.#runs.newest.sequence,
     };
-    const tail = await takeOver(stream, clock, this.#claim).catch((error: unknown) => {
+    const tail = await takeOverStream(stream, clock, this.#claim).catch((error: unknown) => {
       throw this.#keepIfFenced(error);
     });
     this.#assertSameHead(tail);
@@ -242,7 +243,9 @@ class JetstreamLog implements StreamLog {
     const { stream } = this.#options;
     const message = await stream.get(this.#runs.sequenceOf(this.head), "leader");
     // Only records carry a fence number; fences and fillers have 0.
-    return message !== null && message.fence > 0 && recordOf(stream, message).crc === crc;
+    return (
+      message !== null && message.fence > 0 && decodeRecordMessage(stream, message).crc === crc
+    );
   }
 
   #newQueue(): AppendQueue {
@@ -278,7 +281,7 @@ class JetstreamLog implements StreamLog {
 
   #break(cause: CronosError): void {
     this.#broken = cause;
-    if (isForGood(cause)) this.#options.onEnd?.(cause);
+    if (isPermanentFailure(cause)) this.#options.onEnd?.(cause);
   }
 
   /**
@@ -286,7 +289,7 @@ class JetstreamLog implements StreamLog {
    * stored anyway, if one server reported a full disk but a majority had space. The shard has
    * rolled that record back and the stream cannot remove it, so the shard must reload the log.
    */
-  #assertSameHead(tail: OwnTail): void {
+  #assertSameHead(tail: ClaimedStreamTail): void {
     const { stream } = this.#options;
     const { index, crc } = endOfLog(tail);
     if (index > this.#head.index) {
@@ -309,10 +312,10 @@ class JetstreamLog implements StreamLog {
   }
 }
 
-async function* withoutPlaces(records: AsyncIterable<PlacedRecord>): AsyncGenerator<LogRecord> {
+async function* plainRecords(records: AsyncIterable<StreamRecord>): AsyncGenerator<LogRecord> {
   for await (const { record } of records) yield record;
 }
 
-function isForGood({ code }: CronosError): boolean {
+function isPermanentFailure({ code }: CronosError): boolean {
   return code === "FENCED" || code === "CORRUPTION";
 }

@@ -6,7 +6,7 @@ import { asBuffer } from "../../base/as-buffer.ts";
 import type { PublishOutcome, ShardStream, StreamMessage } from "./shard-stream.ts";
 
 /** Wraps a stream with an unbounded message cache. Use it only for the duration of a takeover. */
-export function knownMessages(stream: ShardStream): ShardStream {
+export function withMessageCache(stream: ShardStream): ShardStream {
   const known = new Map<number, StreamMessage>();
   return {
     name: stream.name,

@@ -15,7 +15,7 @@ import type { Fence } from "./fence.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
 
 /** A decoded record with its stream sequence and the sequence of its fence. */
-export interface PlacedRecord extends DecodedRecord {
+export interface StreamRecord extends DecodedRecord {
   readonly sequence: number;
   readonly fence: number;
 }
@@ -30,7 +30,7 @@ export function streamCorruption(stream: string, sequence: number, problem: stri
 }
 
 /** Decodes a message as a record. Throws CORRUPTION if it is not a valid record. */
-export function recordOf(stream: ShardStream, message: StreamMessage): PlacedRecord {
+export function decodeRecordMessage(stream: ShardStream, message: StreamMessage): StreamRecord {
   const { sequence, fence, data } = message;
   if (fence === 0) throw streamCorruption(stream.name, sequence, "a record was expected");
   const decoded = decodeRecord(data, 0, data.length);
@@ -46,17 +46,17 @@ export function recordOf(stream: ShardStream, message: StreamMessage): PlacedRec
 }
 
 /** Returns the reason why `record` cannot follow `before`, or undefined if it can. */
-export function successionProblem(record: PlacedRecord, before: PlacedRecord): string | undefined {
+export function recordChainProblem(record: StreamRecord, before: StreamRecord): string | undefined {
   return chainProblem(record, { index: before.record.index, crc: before.crc });
 }
 
-/** Returns whether the message claims to be a fence; fenceOf() verifies it. */
+/** Returns whether the message claims to be a fence; decodeFenceMessage() verifies it. */
 export function isFence(message: StreamMessage): boolean {
   return message.fence === 0 && message.data.length > 0;
 }
 
 /** Decodes a message as a fence. Throws CORRUPTION if it is not a valid fence. */
-export function fenceOf(stream: ShardStream, message: StreamMessage): Fence {
+export function decodeFenceMessage(stream: ShardStream, message: StreamMessage): Fence {
   const fence = isFence(message) ? decodeFence(message.data) : undefined;
   if (fence === undefined || fence.sequence !== message.sequence) {
     throw streamCorruption(stream.name, message.sequence, "a fence was expected");

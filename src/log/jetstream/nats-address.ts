@@ -45,7 +45,7 @@ export function isNatsAddress(text: string): boolean {
 }
 
 /** Removes the user, password or token from an address, so that it is safe to display. */
-export function shownAddress(text: string): string {
+export function redactNatsAddress(text: string): string {
   // Remove up to the last @, because a secret that is not percent-encoded may contain any
   // character.
   return text.replace(/^(\s*[a-z]+:\/\/)?.*@/is, "$1");
@@ -55,14 +55,14 @@ export function shownAddress(text: string): string {
  * Removes the secrets from a comma-separated list of addresses. An invalid list is treated as one
  * address, because a comma may be part of a secret.
  */
-export function shownAddresses(text: string): string {
+export function redactNatsAddresses(text: string): string {
   const addresses = text.split(",").map((address) => address.trim());
-  if (!addresses.every(isNatsAddress)) return shownAddress(text);
-  return addresses.map(shownAddress).join(",");
+  if (!addresses.every(isNatsAddress)) return redactNatsAddress(text);
+  return addresses.map(redactNatsAddress).join(",");
 }
 
 /** Returns "host:port" for a valid address, which is how the NATS client names the server. */
 export function hostAndPort(text: string): string {
-  const place = readNatsAddress(text)?.place ?? shownAddress(text);
+  const place = readNatsAddress(text)?.place ?? redactNatsAddress(text);
   return /:\d+$/.test(place) ? place : `${place}:4222`;
 }

@@ -6,7 +6,7 @@ import type { NatsConnection } from "@nats-io/transport-node";
 import { RealClock } from "../../ports/real-clock.ts";
 import { NatsShardStream } from "./nats-shard-stream.ts";
 import type { NatsStreamOptions } from "./nats-shard-stream.ts";
-import { REQUEST_MS } from "./shard-stream.ts";
+import { NATS_REQUEST_TIMEOUT_MS } from "./shard-stream.ts";
 import type { ShardStream } from "./shard-stream.ts";
 import { SplittingStream } from "./splitting-stream.ts";
 import { streamNameOf } from "./stream-config.ts";
@@ -26,7 +26,7 @@ export async function openNatsLogStream(
   const shard = `${options.shard}-parts`;
   const open = () => NatsShardStream.open(connection, { ...options, shard });
   const exists = async (): Promise<boolean> => {
-    const timeout = options.timeoutMs ?? REQUEST_MS;
+    const timeout = options.timeoutMs ?? NATS_REQUEST_TIMEOUT_MS;
     const { streams } = await jetstreamManager(connection, { timeout, checkAPI: false });
     return streams.info(streamNameOf(shard, options)).then(Boolean, () => false);
   };

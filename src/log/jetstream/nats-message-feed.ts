@@ -23,7 +23,7 @@ const BATCH_BYTES = 16 * 1024 * 1024;
 /** How long a request waits for messages. */
 const WAIT_MS = 2_000;
 /** The servers delete a consumer that has been idle for this long. */
-const FORGET_MS = 30_000;
+const INACTIVE_THRESHOLD_MS = 30_000;
 
 const nsPerMs = 1_000_000;
 /** The status code of a heartbeat, which only confirms that the request is still pending. */
@@ -33,7 +33,7 @@ const quietCodes: ReadonlySet<number> = new Set([404, 408]);
 /** Matches the status texts which mean that a batch is complete or has reached its byte limit. */
 const fullBatch = /maxbytes|batch completed/i;
 
-interface FeedPlace {
+interface FeedOptions {
   readonly stream: string;
   readonly sequence: number;
   /** The beginning of the subject on which the messages arrive. */
@@ -43,7 +43,7 @@ interface FeedPlace {
 export class NatsMessageFeed implements MessageFeed {
   readonly #connection: NatsConnection;
   readonly #manager: JetStreamManager;
-  readonly #place: FeedPlace;
+  readonly #options: FeedOptions;
   #consumer: string | undefined;
   #subscription: Subscription | undefined;
   #arrived: StreamMessage[] = [];
@@ -56,16 +56,16 @@ export class NatsMessageFeed implements MessageFeed {
   #wake: (() => void) | undefined;
   #isClosed = false;
 
-  constructor(connection: NatsConnection, manager: JetStreamManager, place: FeedPlace) {
+  constructor(connection: NatsConnection, manager: JetStreamManager, place: FeedOptions) {
     this.#connection = connection;
     this.#manager = manager;
-    this.#place = place;
+    this.#options = place;
   }
 
   async next(): Promise<readonly StreamMessage[]> {
     try {
       this.#consumer ??= await this.#makeConsumer();
-      this.#ask();
+      this.#requestBatch();
     } catch (error) {
       throw this.#unavailable(isError(error) ? error.message : String(error), error);
     }
@@ -85,8 +85,8 @@ export class NatsMessageFeed implements MessageFeed {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#subscription?.unsubscribe();
-    const { stream } = this.#place;
-    // If this fails, the servers remove the idle consumer after FORGET_MS.
+    const { stream } = this.#options;
+    // If this fails, the servers remove the idle consumer after INACTIVE_THRESHOLD_MS.
     if (this.#consumer !== undefined && !this.#connection.isClosed()) {
       this.#manager.consumers.delete(stream, this.#consumer).catch(() => undefined);
     }
@@ -98,14 +98,14 @@ export class NatsMessageFeed implements MessageFeed {
   }
 
   async #makeConsumer(): Promise<string> {
-    const { stream, sequence, inboxPrefix } = this.#place;
+    const { stream, sequence, inboxPrefix } = this.#options;
     const { name } = await this.#manager.consumers.add(stream, {
       ack_policy: AckPolicy.None,
       deliver_policy: DeliverPolicy.StartSequence,
       opt_start_seq: sequence,
       num_replicas: 1,
       mem_storage: true,
-      inactive_threshold: FORGET_MS * nsPerMs,
+      inactive_threshold: INACTIVE_THRESHOLD_MS * nsPerMs,
     });
     this.#subscription = this.#connection.subscribe(createInbox(inboxPrefix), {
       callback: (error, message) => {
@@ -117,10 +117,10 @@ export class NatsMessageFeed implements MessageFeed {
   }
 
   /** Requests another batch, unless more than half of the current one is still outstanding. */
-  #ask(): void {
+  #requestBatch(): void {
     if (this.#isOver) return;
     if (this.#countLeft > BATCH_COUNT / 2 && this.#bytesLeft > BATCH_BYTES / 2) return;
-    const subject = `$JS.API.CONSUMER.MSG.NEXT.${this.#place.stream}.${this.#consumer}`;
+    const subject = `$JS.API.CONSUMER.MSG.NEXT.${this.#options.stream}.${this.#consumer}`;
     const request = { batch: BATCH_COUNT, max_bytes: BATCH_BYTES, expires: WAIT_MS * nsPerMs };
     this.#countLeft = BATCH_COUNT;
     this.#bytesLeft = BATCH_BYTES;
@@ -138,7 +138,7 @@ export class NatsMessageFeed implements MessageFeed {
       if (!isQuiet && !fullBatch.test(text)) return this.#fail(`${code} ${text}`);
       this.#countLeft = 0;
       if (isQuiet) this.#isQuiet = true;
-      else this.#ask();
+      else this.#requestBatch();
     } else {
       this.#countLeft--;
       this.#bytesLeft -= data.length;
@@ -148,7 +148,7 @@ export class NatsMessageFeed implements MessageFeed {
         data: Buffer.from(data.buffer, data.byteOffset, data.byteLength),
       });
       // Apply backpressure: stop requesting while a slow reader has a full batch buffered.
-      if (this.#arrived.length < BATCH_COUNT) this.#ask();
+      if (this.#arrived.length < BATCH_COUNT) this.#requestBatch();
     }
     this.#wake?.();
   }
@@ -159,7 +159,7 @@ export class NatsMessageFeed implements MessageFeed {
   }
 
   #unavailable(problem: string, cause?: unknown): CronosError {
-    const { stream } = this.#place;
+    const { stream } = this.#options;
     return new CronosError("UNAVAILABLE", `Stream ${stream}: cannot be followed: ${problem}`, {
       cause,
       details: { stream },

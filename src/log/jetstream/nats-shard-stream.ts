@@ -12,13 +12,13 @@ import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { inboxPrefixOf } from "./cluster-name.ts";
-import type { InCluster } from "./cluster-name.ts";
+import type { ClusterNameOptions } from "./cluster-name.ts";
 import { ensureStream, isStreamMissing, missingStreamsText } from "./ensure-stream.ts";
-import type { StreamServers } from "./ensure-stream.ts";
+import type { EnsureStreamParts } from "./ensure-stream.ts";
 import { NatsMessageFeed } from "./nats-message-feed.ts";
 import { fenceHeader } from "./nats-message.ts";
-import { outcomeOfError } from "./publish-outcome.ts";
-import { REQUEST_MS } from "./shard-stream.ts";
+import { publishOutcomeOfError } from "./publish-outcome.ts";
+import { NATS_REQUEST_TIMEOUT_MS } from "./shard-stream.ts";
 import type {
   MessageFeed,
   PublishOutcome,
@@ -26,7 +26,7 @@ import type {
   StreamMessage,
   StreamState,
 } from "./shard-stream.ts";
-import { streamNameOf, subjectOf } from "./stream-config.ts";
+import { streamNameOf, logSubjectOf } from "./stream-config.ts";
 import type { ShardStreamSettings } from "./stream-config.ts";
 
 /** The bytes reserved in each message for NATS's headers and ours. */
@@ -43,12 +43,12 @@ const PUBLISH_TIMEOUTS = 2;
  */
 const PAYLOAD_BYTES_MAX = 8 * 1024 * 1024;
 
-export interface NatsStreamOptions extends ShardStreamSettings, Pick<StreamServers, "warn"> {
-  /** The request timeout. Default: REQUEST_MS. */
+export interface NatsStreamOptions extends ShardStreamSettings, Pick<EnsureStreamParts, "warn"> {
+  /** The request timeout. Default: NATS_REQUEST_TIMEOUT_MS. */
   readonly timeoutMs?: number | undefined;
 }
 
-interface OpenedStream extends InCluster, Pick<StreamServers, "warn"> {
+interface OpenedStream extends ClusterNameOptions, Pick<EnsureStreamParts, "warn"> {
   readonly shard: string;
   readonly dataBytesMax: number;
   readonly madeAt: string;
@@ -66,14 +66,14 @@ export class NatsShardStream implements ShardStream {
   readonly #publisher: JetStreamClient;
   readonly #manager: JetStreamManager;
   readonly #publishMsMax: number;
-  readonly #warn: StreamServers["warn"];
+  readonly #warn: EnsureStreamParts["warn"];
   #wasMissing = false;
 
   private constructor(connection: NatsConnection, manager: JetStreamManager, place: OpenedStream) {
     this.name = streamNameOf(place.shard, place);
     this.dataBytesMax = place.dataBytesMax;
     this.madeAt = place.madeAt;
-    this.#subject = subjectOf(place.shard, place);
+    this.#subject = logSubjectOf(place.shard, place);
     this.#inboxPrefix = inboxPrefixOf(place);
     this.#connection = connection;
     this.#publisher = jetstream(connection);
@@ -94,7 +94,7 @@ export class NatsShardStream implements ShardStream {
     if (payloadBytesMax === undefined) {
       throw new CronosError("UNAVAILABLE", "Cannot open a stream: NATS is not connected");
     }
-    const { shard, clusterName, warn, timeoutMs = REQUEST_MS } = options;
+    const { shard, clusterName, warn, timeoutMs = NATS_REQUEST_TIMEOUT_MS } = options;
     const managerOf = (timeout: number): Promise<JetStreamManager> => {
       return jetstreamManager(connection, { timeout, checkAPI: false });
     };
@@ -121,12 +121,12 @@ export class NatsShardStream implements ShardStream {
       const problem = `acknowledged as sequence ${ack.seq} of stream ${ack.stream}`;
       return { kind: "unknown", cause: new Error(`Message for ${sequence} was ${problem}`) };
     } catch (error) {
-      return outcomeOfError(this.name, error);
+      return publishOutcomeOfError(this.name, error);
     }
   }
 
   async get(sequence: number, from: "any" | "leader"): Promise<StreamMessage | null> {
-    return this.#ask(`read sequence ${sequence}`, async () => {
+    return this.#request(`read sequence ${sequence}`, async () => {
       const source = from === "any" ? this.#manager.direct : this.#manager.streams;
       const message = await source.getMessage(this.name, { seq: sequence });
       return message === null ? null : streamMessage(message);
@@ -139,7 +139,7 @@ export class NatsShardStream implements ShardStream {
   }
 
   async state(): Promise<StreamState> {
-    return this.#ask("read its state", async () => {
+    return this.#request("read its state", async () => {
       const { state } = await this.#manager.streams.info(this.name);
       return {
         firstSequence: state.messages === 0 ? state.last_seq + 1 : state.first_seq,
@@ -150,12 +150,12 @@ export class NatsShardStream implements ShardStream {
   }
 
   async purgeBefore(sequence: number): Promise<void> {
-    await this.#ask(`purge before ${sequence}`, () =>
+    await this.#request(`purge before ${sequence}`, () =>
       this.#manager.streams.purge(this.name, { seq: sequence }),
     );
   }
 
-  async #ask<T>(what: string, request: () => Promise<T>): Promise<T> {
+  async #request<T>(what: string, request: () => Promise<T>): Promise<T> {
     try {
       return await request();
     } catch (error) {

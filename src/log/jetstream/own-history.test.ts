@@ -6,8 +6,8 @@ import { epoch, logIndex } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
 import { openStreamLog } from "./jetstream-log.ts";
-import { hasDiverged, hasRecord } from "./own-history.ts";
-import type { OwnHistory, RecordMark } from "./own-history.ts";
+import { hasDiverged, streamHasRecord } from "./own-history.ts";
+import type { LocalHistory, RecordIdentity } from "./own-history.ts";
 
 /** A stream with three records, which then loses the third. */
 async function afterLoss() {
@@ -15,9 +15,9 @@ async function afterLoss() {
   const clock = new SimulatedClock();
   const random = new SeededRandom(1);
   const stream = servers.connect({ clock, random, faults: noFaults });
-  const marks: RecordMark[] = [];
-  const write = async (texts: readonly string[], newest?: RecordMark): Promise<void> => {
-    const history: OwnHistory = { newest, add: (mark) => marks.push(mark), save: async () => {} };
+  const marks: RecordIdentity[] = [];
+  const write = async (texts: readonly string[], newest?: RecordIdentity): Promise<void> => {
+    const history: LocalHistory = { newest, add: (mark) => marks.push(mark), save: async () => {} };
     const log = await openStreamLog({ stream, clock, random, epoch: epoch(1), history });
     for (const text of texts) {
       const chunks = [Buffer.from(text)];
@@ -29,7 +29,7 @@ async function afterLoss() {
   return {
     kept: must(marks[1]),
     lost: must(marks[2]),
-    has: (mark: RecordMark) => untilSettled(clock, hasRecord(stream, clock, mark)),
+    has: (mark: RecordIdentity) => untilSettled(clock, streamHasRecord(stream, clock, mark)),
     write: (...given: Parameters<typeof write>) => untilSettled(clock, write(...given)),
   };
 }

@@ -10,17 +10,17 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { runsOfTail } from "./fenced-runs.ts";
+import { loadFencedRunsFromTail } from "./fenced-runs.ts";
 import type { FencedRuns } from "./fenced-runs.ts";
 import { fetchMessage } from "./fetch-message.ts";
-import { recordOf } from "./message.ts";
-import type { PlacedRecord } from "./message.ts";
+import { decodeRecordMessage } from "./message.ts";
+import type { StreamRecord } from "./message.ts";
 import type { ShardStream } from "./shard-stream.ts";
 import { endOfLog, readTail } from "./stream-tail.ts";
-import type { LogPlace, StreamTail } from "./stream-tail.ts";
+import type { RecordIndexAndCrc, StreamTail } from "./stream-tail.ts";
 
 /** Identifies a record that a node has received, by index and checksum. */
-export interface RecordMark extends LogPlace {
+export interface RecordIdentity extends RecordIndexAndCrc {
   /** The sequence of the fence under which the record was written, if known. */
   readonly fence?: number;
 }
@@ -28,16 +28,16 @@ export interface RecordMark extends LogPlace {
 /**
  * The node's own record history, as the stream's readers and writers use it (cluster/history.ts).
  */
-export interface OwnHistory {
+export interface LocalHistory {
   /**
    * The newest record that the node has received, if any. The node's rows contain nothing newer.
    */
-  readonly newest: RecordMark | undefined;
+  readonly newest: RecordIdentity | undefined;
   /**
    * Must be called with each record before it is applied. Throws if the record has a different
    * history.
    */
-  add(record: RecordMark & { readonly chain: number }): void;
+  add(record: RecordIdentity & { readonly chain: number }): void;
   /** Resolves when `newest` is on disk. The rows on disk must not get ahead of it. */
   save(): Promise<void>;
 }
@@ -47,9 +47,9 @@ export interface OwnHistory {
  * ends before the record, possibly because a lagging server replied. "trimmed" means that the
  * stream begins after the record, so the rows must be copied from another node.
  */
-export type Comparison = "same" | "shorter" | "trimmed";
+export type HistoryComparison = "same" | "shorter" | "trimmed";
 
-export interface SeenStream {
+export interface ObservedStream {
   readonly stream: ShardStream;
   readonly clock: Clock;
   readonly tail: StreamTail;
@@ -60,28 +60,35 @@ export interface SeenStream {
  * Compares the node's newest record with the stream. Throws an error that hasDiverged() recognizes
  * if the histories definitely differ, or UNAVAILABLE.
  */
-export async function compareHistory(own: RecordMark, seen: SeenStream): Promise<Comparison> {
+export async function compareHistory(
+  own: RecordIdentity,
+  seen: ObservedStream,
+): Promise<HistoryComparison> {
   const { stream, clock, tail, runs } = seen;
   const end = endOfLog(tail);
   if (end.index < own.index) {
     // Lag cannot explain this: a server that has a later fence would also have the record.
-    if (tail.fenceSequence > (own.fence ?? Infinity)) throw endsEarly(stream, own.index, end.index);
+    if (tail.fenceSequence > (own.fence ?? Infinity))
+      throw streamEndsEarlyError(stream, own.index, end.index);
     return "shorter";
   }
   let { crc } = end;
   if (end.index > own.index) {
     const next = logIndex(own.index + 1);
     if (runs === undefined || next < runs.first) return "trimmed";
-    crc = recordOf(stream, await fetchMessage(stream, clock, runs.sequenceOf(next))).chain;
+    crc = decodeRecordMessage(
+      stream,
+      await fetchMessage(stream, clock, runs.sequenceOf(next)),
+    ).chain;
   }
-  if (crc !== own.crc) throw otherHistory(stream.name, own.index);
+  if (crc !== own.crc) throw divergedHistoryError(stream.name, own.index);
   return "same";
 }
 
 /** Returns whether the stream contains this record or has trimmed it, according to one server. */
-export async function hasRecord(stream: ShardStream, clock: Clock, own: RecordMark) {
+export async function streamHasRecord(stream: ShardStream, clock: Clock, own: RecordIdentity) {
   const tail = await readTail(stream, clock);
-  const runs = await runsOfTail(stream, clock, tail);
+  const runs = await loadFencedRunsFromTail(stream, clock, tail);
   try {
     return (await compareHistory(own, { stream, clock, tail, runs })) !== "shorter";
   } catch (error) {
@@ -90,7 +97,7 @@ export async function hasRecord(stream: ShardStream, clock: Clock, own: RecordMa
   }
 }
 
-export function markOf({ record, crc, chain, fence }: PlacedRecord) {
+export function recordIdentityOf({ record, crc, chain, fence }: StreamRecord) {
   return { index: record.index, crc, chain, fence };
 }
 
@@ -99,7 +106,11 @@ export function hasDiverged(error: unknown): error is CronosError {
   return isCronosError(error, "CORRUPTION") && error.details["hasDiverged"] === true;
 }
 
-export function endsEarly({ name }: ShardStream, index: number, head: number): CronosError {
+export function streamEndsEarlyError(
+  { name }: ShardStream,
+  index: number,
+  head: number,
+): CronosError {
   return new CronosError(
     "CORRUPTION",
     `Stream ${name} ends at record ${head}, but this node has records up to ${index}`,
@@ -107,7 +118,7 @@ export function endsEarly({ name }: ShardStream, index: number, head: number): C
   );
 }
 
-export function otherHistory(stream: string, index: number): CronosError {
+export function divergedHistoryError(stream: string, index: number): CronosError {
   return new CronosError(
     "CORRUPTION",
     `Record ${index} of stream ${stream} is not the one that this node has`,

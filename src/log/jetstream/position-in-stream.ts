@@ -3,9 +3,9 @@ import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { LogPosition } from "../segments/segment-format.ts";
 import { fetchMessage } from "./fetch-message.ts";
-import { runsOfTail } from "./fenced-runs.ts";
-import { recordOf } from "./message.ts";
-import type { PlacedRecord } from "./message.ts";
+import { loadFencedRunsFromTail } from "./fenced-runs.ts";
+import { decodeRecordMessage } from "./message.ts";
+import type { StreamRecord } from "./message.ts";
 import type { ShardStream } from "./shard-stream.ts";
 import { endOfLog, readTail } from "./stream-tail.ts";
 
@@ -27,15 +27,15 @@ export async function positionInStream(
   const tail = await readTail(stream, clock);
   const newest = endOfLog(tail).index;
   if (tail.head?.record.index === index) return { position: positionOf(tail.head), newest };
-  const runs = await runsOfTail(stream, clock, tail);
+  const runs = await loadFencedRunsFromTail(stream, clock, tail);
   if (runs === undefined || index < runs.first || index > newest) {
     return { position: undefined, newest };
   }
   const message = await fetchMessage(stream, clock, runs.sequenceOf(index));
-  return { position: positionOf(recordOf(stream, message)), newest };
+  return { position: positionOf(decodeRecordMessage(stream, message)), newest };
 }
 
-function positionOf({ record, crc }: PlacedRecord): LogPosition {
+function positionOf({ record, crc }: StreamRecord): LogPosition {
   const { index, time, epoch } = record;
   return { index, time, epoch, chain: crc };
 }

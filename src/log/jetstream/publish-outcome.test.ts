@@ -7,7 +7,7 @@ import {
   RequestError,
   TimeoutError,
 } from "@nats-io/transport-node";
-import { outcomeOfError } from "./publish-outcome.ts";
+import { publishOutcomeOfError } from "./publish-outcome.ts";
 
 function refusal(code: number): JetStreamApiError {
   return new JetStreamApiError({ code: 400, err_code: code, description: "said the server" });
@@ -30,7 +30,7 @@ const cases: readonly (readonly [string, unknown, string])[] = [
 
 for (const [name, error, expected] of cases) {
   test(`outcomeOfError() of ${name} is ${expected}`, () => {
-    const outcome = outcomeOfError("s", error);
+    const outcome = publishOutcomeOfError("s", error);
     assert.equal(outcome.kind === "refused" ? outcome.error.code : outcome.kind, expected);
   });
 }

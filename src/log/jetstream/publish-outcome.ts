@@ -23,15 +23,16 @@ const refusalCodes: ReadonlyMap<number, ErrorCode> = new Map<number, ErrorCode>(
 const FULL_ADVICE = "; the NATS servers are full. If that lasts, allow JetStream more storage";
 
 /** Returns the outcome of a publish to `stream` that ended with `error`. */
-export function outcomeOfError(stream: string, error: unknown): PublishOutcome {
-  if (error instanceof JetStreamApiError && isOutOfTurn(error)) return { kind: "out of turn" };
+export function publishOutcomeOfError(stream: string, error: unknown): PublishOutcome {
+  if (error instanceof JetStreamApiError && isWrongLastSequence(error))
+    return { kind: "out of turn" };
   const code = certainCode(error);
   if (code === undefined) return { kind: "unknown", cause: error };
   const text = isError(error) ? error.message : String(error);
-  return { kind: "refused", error: appendRefusal(code, stream, { text, cause: error }) };
+  return { kind: "refused", error: appendRefusedError(code, stream, { text, cause: error }) };
 }
 
-export function appendRefusal(
+export function appendRefusedError(
   code: ErrorCode,
   stream: string,
   reason: { readonly text: string; readonly cause?: unknown },
@@ -41,7 +42,7 @@ export function appendRefusal(
   return new CronosError(code, text, { cause: reason.cause, details: { stream } });
 }
 
-function isOutOfTurn({ code }: JetStreamApiError): boolean {
+function isWrongLastSequence({ code }: JetStreamApiError): boolean {
   return (
     code === JetStreamApiCodes.StreamWrongLastSequence ||
     code === JetStreamApiCodes.StreamWrongLastSequenceUnknown

@@ -5,8 +5,8 @@ import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { fetchMessages } from "./fetch-message.ts";
 import type { FencedRuns } from "./fenced-runs.ts";
-import { recordOf, streamCorruption, successionProblem } from "./message.ts";
-import type { PlacedRecord } from "./message.ts";
+import { decodeRecordMessage, streamCorruption, recordChainProblem } from "./message.ts";
+import type { StreamRecord } from "./message.ts";
 import type { ShardStream } from "./shard-stream.ts";
 
 /**
@@ -17,12 +17,12 @@ export async function* readRecords(
   stream: ShardStream,
   clock: Clock,
   range: { readonly runs: FencedRuns; readonly from: LogIndex; readonly to: LogIndex },
-): AsyncGenerator<PlacedRecord, void, undefined> {
+): AsyncGenerator<StreamRecord, void, undefined> {
   const { runs, from, to } = range;
   // Start one record early, so that the first requested record is also checked against its
   // predecessor.
   let next = logIndex(from > runs.first ? from - 1 : from);
-  let before: PlacedRecord | undefined;
+  let before: StreamRecord | undefined;
   for (;;) {
     if (next < runs.first) throw trimmed(stream, next, runs.first);
     if (next > to) return;
@@ -30,8 +30,8 @@ export async function* readRecords(
     const last = logIndex(Math.min(to, runs.lastOf(run) ?? to));
     const sequences = { from: runs.sequenceOf(next), to: runs.sequenceOf(last) };
     for await (const message of fetchMessages(stream, clock, sequences)) {
-      const record = recordOf(stream, message);
-      const problem = placeProblem(record, { before, index: next, fence: run.sequence });
+      const record = decodeRecordMessage(stream, message);
+      const problem = positionProblem(record, { before, index: next, fence: run.sequence });
       if (problem !== undefined) throw streamCorruption(stream.name, message.sequence, problem);
       if (record.record.index >= from) yield record;
       before = record;
@@ -40,10 +40,10 @@ export async function* readRecords(
   }
 }
 
-function placeProblem(
-  record: PlacedRecord,
+function positionProblem(
+  record: StreamRecord,
   place: {
-    readonly before: PlacedRecord | undefined;
+    readonly before: StreamRecord | undefined;
     readonly index: LogIndex;
     readonly fence: number;
   },
@@ -51,7 +51,7 @@ function placeProblem(
   if (record.fence !== place.fence) {
     return `record was written under the fence at ${record.fence}, not ${place.fence}`;
   }
-  if (place.before !== undefined) return successionProblem(record, place.before);
+  if (place.before !== undefined) return recordChainProblem(record, place.before);
   if (record.record.index === place.index) return undefined;
   return `index is ${record.record.index}, not ${place.index}`;
 }

@@ -40,7 +40,7 @@ export interface StreamState {
  * The default request timeout. It is long enough for a busy cluster, and short enough to abandon a
  * request to a dead leader before a new leader is elected.
  */
-export const REQUEST_MS = 1_000;
+export const NATS_REQUEST_TIMEOUT_MS = 1_000;
 
 /** A feed that is silent for this long is abandoned. A healthy idle feed replies every 2 s. */
 export const feedSilenceMsMax = 6_000;

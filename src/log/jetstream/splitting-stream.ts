@@ -8,7 +8,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { isReference } from "./parts-reference.ts";
+import { isPartsReference } from "./parts-reference.ts";
 import type {
   MessageFeed,
   PublishOutcome,
@@ -16,14 +16,14 @@ import type {
   StreamMessage,
   StreamState,
 } from "./shard-stream.ts";
-import { StoredParts } from "./stored-parts.ts";
+import { MessagePartStore } from "./stored-parts.ts";
 import type { PartsStream } from "./stored-parts.ts";
 
 export class SplittingStream implements ShardStream {
   readonly name: string;
   readonly dataBytesMax: number;
   readonly #stream: ShardStream;
-  readonly #parts: StoredParts;
+  readonly #parts: MessagePartStore;
   /** The number of messages that are queued while a large message's parts are being stored. */
   #waiting = 0;
   #lastSent: Promise<unknown> = Promise.resolve();
@@ -37,7 +37,7 @@ export class SplittingStream implements ShardStream {
     this.name = stream.name;
     this.dataBytesMax = stream.dataBytesMax;
     this.#stream = stream;
-    this.#parts = new StoredParts(parts, clock);
+    this.#parts = new MessagePartStore(parts, clock);
   }
 
   isClosed(): boolean {
@@ -60,7 +60,7 @@ export class SplittingStream implements ShardStream {
 
   async get(sequence: number, from: "any" | "leader"): Promise<StreamMessage | null> {
     const message = await this.#stream.get(sequence, from);
-    return message !== null && isReference(message) ? this.#join(message) : message;
+    return message !== null && isPartsReference(message) ? this.#join(message) : message;
   }
 
   follow(sequence: number): MessageFeed {
@@ -118,7 +118,7 @@ class JoiningFeed implements MessageFeed {
 
   async next(): Promise<readonly StreamMessage[]> {
     const arrived = this.#arrived.length > 0 ? this.#arrived : await this.#feed.next();
-    const at = arrived.findIndex(isReference);
+    const at = arrived.findIndex(isPartsReference);
     const count = at < 0 ? arrived.length : Math.max(at, 1);
     this.#arrived = arrived.slice(count);
     const [first] = arrived;

@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { noFaults, SimulatedStream, untilSettled } from "../../../test/support/simulated-stream.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { decodeReference, isReference } from "./parts-reference.ts";
-import { StoredParts } from "./stored-parts.ts";
+import { decodePartsReference, isPartsReference } from "./parts-reference.ts";
+import { MessagePartStore } from "./stored-parts.ts";
 
-test("StoredParts continues after another writer's part, and never stores twice", async () => {
+test("MessagePartStore continues after another writer's part, and never stores twice", async () => {
   const clock = new SimulatedClock();
   const stream = new SimulatedStream();
   const connection = stream.connect({ clock, random: new SeededRandom(1), faults: noFaults });
@@ -15,14 +15,17 @@ test("StoredParts continues after another writer's part, and never stores twice"
     if (sequence === 2) stream.apply(2, 3, Buffer.from("of a deposed writer"));
     return publish(sequence, fence, data);
   };
-  const parts = new StoredParts({ open: async () => connection, exists: async () => true }, clock);
+  const parts = new MessagePartStore(
+    { open: async () => connection, exists: async () => true },
+    clock,
+  );
   const data = Buffer.alloc(2.5 * 2 ** 20, "abcdefg");
   const store = () => untilSettled(clock, parts.store(20, data));
 
   assert.deepEqual(await store(), { kind: "unknown", cause: { kind: "out of turn" } });
   const reference = await store();
-  assert.ok(Buffer.isBuffer(reference) && isReference({ data: reference }));
-  assert.deepEqual(decodeReference(reference), [1, 3, 4]);
+  assert.ok(Buffer.isBuffer(reference) && isPartsReference({ data: reference }));
+  assert.deepEqual(decodePartsReference(reference), [1, 3, 4]);
   connection.isGone = true;
   assert.equal(await store(), reference);
   connection.isGone = false;
@@ -34,5 +37,5 @@ test("StoredParts continues after another writer's part, and never stores twice"
   assert.equal(stream.messages.size, 0);
   assert.equal(await join(), null);
   reference[9] = 1;
-  assert.equal(isReference({ data: reference }), false);
+  assert.equal(isPartsReference({ data: reference }), false);
 });

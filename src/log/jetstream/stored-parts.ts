@@ -9,7 +9,7 @@ import { isCronosError, toCronosError } from "../../base/errors.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { fetchMessage } from "./fetch-message.ts";
 import { streamCorruption } from "./message.ts";
-import { decodeReference, encodeReference } from "./parts-reference.ts";
+import { decodePartsReference, encodePartsReference } from "./parts-reference.ts";
 import type { PublishOutcome, ShardStream, StreamMessage, StreamState } from "./shard-stream.ts";
 
 /**
@@ -25,7 +25,7 @@ export interface PartsStream {
   exists(): Promise<boolean>;
 }
 
-export class StoredParts {
+export class MessagePartStore {
   readonly #source: PartsStream;
   readonly #clock: Clock;
   #stream: ShardStream | undefined;
@@ -69,7 +69,7 @@ export class StoredParts {
     this.#stored.set(data, stored);
     const outcome = await this.#write(stream, { sequence, data, stored });
     if (outcome.kind === "stored") {
-      const complete = encodeReference(stored);
+      const complete = encodePartsReference(stored);
       this.#references.set(data, complete);
       return complete;
     }
@@ -86,7 +86,7 @@ export class StoredParts {
     const stream = await this.#open();
     const parts: Buffer[] = [];
     try {
-      for (const sequence of decodeReference(reference.data)) {
+      for (const sequence of decodePartsReference(reference.data)) {
         const { fence, data } = await fetchMessage(stream, this.#clock, sequence);
         if (fence !== reference.sequence) {
           const problem = `it is a part of message ${fence}, not of ${reference.sequence}`;

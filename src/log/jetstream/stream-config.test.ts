@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { isCronosError } from "../../base/errors.ts";
-import { checkConfig, checkSettings, requiredConfig } from "./stream-config.ts";
+import { checkStreamConfig, checkStreamSettings, requiredStreamConfig } from "./stream-config.ts";
 
 const settings = { shard: "s-1", replicas: 3 };
-const required = requiredConfig(settings);
+const required = requiredStreamConfig(settings);
 
-test("checkConfig() accepts the required settings and ignores unrelated ones", () => {
-  checkConfig({ ...required, description: "ours", max_consumers: -1 }, required);
+test("checkStreamConfig() accepts the required settings and ignores unrelated ones", () => {
+  checkStreamConfig({ ...required, description: "ours", max_consumers: -1 }, required);
 });
 
-test("checkConfig() names every setting that differs", () => {
+test("checkStreamConfig() names every setting that differs", () => {
   const config = { ...required, max_age: 1000, num_replicas: 1, subjects: ["a", "b"] };
   assert.throws(
-    () => checkConfig(config, required),
+    () => checkStreamConfig(config, required),
     (error: unknown) => {
       assert.ok(isCronosError(error, "INVALID_ARGUMENT"));
       assert.equal(
@@ -28,18 +28,21 @@ test("checkConfig() names every setting that differs", () => {
   );
 });
 
-test("checkConfig() refuses a stream that copies another", () => {
-  assert.throws(() => checkConfig({ ...required, mirror: { name: "x" } }, required), /copies/);
+test("checkStreamConfig() refuses a stream that copies another", () => {
+  assert.throws(
+    () => checkStreamConfig({ ...required, mirror: { name: "x" } }, required),
+    /copies/,
+  );
 });
 
 for (const shard of ["", "a.b", "a b", "a*", "x".repeat(65)]) {
   test(`checkSettings() refuses the shard name ${JSON.stringify(shard)}`, () => {
-    assert.throws(() => checkSettings({ shard, replicas: 3 }), /Shard name .* must be/);
+    assert.throws(() => checkStreamSettings({ shard, replicas: 3 }), /Shard name .* must be/);
   });
 }
 
 for (const replicas of [0, 6, 2.5, Number.NaN]) {
   test(`checkSettings() refuses ${replicas} replicas`, () => {
-    assert.throws(() => checkSettings({ shard: "s", replicas }), /must be 1 to 5/);
+    assert.throws(() => checkStreamSettings({ shard: "s", replicas }), /must be 1 to 5/);
   });
 }

@@ -8,13 +8,13 @@
  */
 import type { StreamConfig } from "@nats-io/jetstream";
 import { CronosError } from "../../base/errors.ts";
-import { prefixOf } from "./cluster-name.ts";
-import type { InCluster } from "./cluster-name.ts";
+import { clusterPrefixOf } from "./cluster-name.ts";
+import type { ClusterNameOptions } from "./cluster-name.ts";
 
 /** The maximum number of replicas that JetStream supports. */
 const replicasMax = 5;
 
-export interface ShardStreamSettings extends InCluster {
+export interface ShardStreamSettings extends ClusterNameOptions {
   /** The shard's name, which may contain letters, digits, "-" and "_". */
   readonly shard: string;
   /** The number of servers that store the stream. Three replicas survive the loss of one server. */
@@ -23,20 +23,20 @@ export interface ShardStreamSettings extends InCluster {
   readonly bytesMax?: number | undefined;
 }
 
-export function streamNameOf(shard: string, cluster: InCluster = {}): string {
-  return `${prefixOf(cluster)}-log-${shard}`;
+export function streamNameOf(shard: string, cluster: ClusterNameOptions = {}): string {
+  return `${clusterPrefixOf(cluster)}-log-${shard}`;
 }
 
-export function subjectOf(shard: string, cluster: InCluster = {}): string {
-  return `${prefixOf(cluster)}.log.${shard}`;
+export function logSubjectOf(shard: string, cluster: ClusterNameOptions = {}): string {
+  return `${clusterPrefixOf(cluster)}.log.${shard}`;
 }
 
 /** Returns the stream settings that the log relies on. */
-export function requiredConfig(settings: ShardStreamSettings) {
+export function requiredStreamConfig(settings: ShardStreamSettings) {
   const { shard, replicas } = settings;
   return {
     name: streamNameOf(shard, settings),
-    subjects: [subjectOf(shard, settings)],
+    subjects: [logSubjectOf(shard, settings)],
     num_replicas: replicas,
     storage: "file",
     // Nothing but a purge by the log itself may remove a message.
@@ -56,7 +56,7 @@ export function requiredConfig(settings: ShardStreamSettings) {
 }
 
 /** Throws INVALID_ARGUMENT, naming each setting that differs. */
-export function checkConfig(
+export function checkStreamConfig(
   config: Partial<StreamConfig>,
   required: Partial<StreamConfig> & { readonly name: string },
 ): void {
@@ -90,7 +90,7 @@ export function checkConfig(
 }
 
 /** Throws INVALID_ARGUMENT if the shard name or the number of replicas is invalid. */
-export function checkSettings({ shard, replicas }: ShardStreamSettings): void {
+export function checkStreamSettings({ shard, replicas }: ShardStreamSettings): void {
   if (!/^[A-Za-z0-9_-]{1,64}$/.test(shard)) {
     throw new CronosError(
       "INVALID_ARGUMENT",

@@ -14,14 +14,20 @@ import { CronosError, isCronosError, toCronosError } from "../../base/errors.ts"
 import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Clock } from "../../ports/clock.ts";
-import { sleep, within } from "../../ports/sleep.ts";
+import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import type { LogRecord } from "../log.ts";
 import { fenceSpan } from "./fence.ts";
-import { runsOfTail } from "./fenced-runs.ts";
-import { fenceOf, isFence, recordOf, streamCorruption, successionProblem } from "./message.ts";
-import type { PlacedRecord } from "./message.ts";
-import { compareHistory, endsEarly, markOf } from "./own-history.ts";
-import type { OwnHistory } from "./own-history.ts";
+import { loadFencedRunsFromTail } from "./fenced-runs.ts";
+import {
+  decodeFenceMessage,
+  isFence,
+  decodeRecordMessage,
+  streamCorruption,
+  recordChainProblem,
+} from "./message.ts";
+import type { StreamRecord } from "./message.ts";
+import { compareHistory, streamEndsEarlyError, recordIdentityOf } from "./own-history.ts";
+import type { LocalHistory } from "./own-history.ts";
 import { feedSilenceMsMax } from "./shard-stream.ts";
 import type { MessageFeed, ShardStream, StreamMessage } from "./shard-stream.ts";
 import { endOfLog, readTail } from "./stream-tail.ts";
@@ -42,25 +48,25 @@ export interface StreamFollowerOptions {
    * The records that this node has applied. If set, following fails unless the stream continues
    * them.
    */
-  readonly history?: OwnHistory | undefined;
+  readonly history?: LocalHistory | undefined;
   /** Called when the stream is confirmed to continue the node's history. */
   readonly onFound?: () => void;
 }
 
 /** The sequence of the next expected message, and the fence and record that it must follow. */
-interface Place {
+interface FollowPosition {
   sequence: number;
   /** Sequence of the newest fence; 0 before the first. */
   fence: number;
   index: number;
-  before: PlacedRecord | undefined;
+  before: StreamRecord | undefined;
 }
 
 /** Records arrive when they are committed, and are never withdrawn. */
 export class StreamFollower {
   readonly #options: StreamFollowerOptions;
   #from: LogIndex;
-  #place: Place | undefined;
+  #position: FollowPosition | undefined;
   #feed: MessageFeed | undefined;
   #behindSince: number | undefined;
   /** The stream's last sequence at the time when the feed last reported that it was idle. */
@@ -82,17 +88,17 @@ export class StreamFollower {
   async next(): Promise<readonly LogRecord[]> {
     const { clock } = this.#options;
     if (this.#isClosed) return [];
-    if (this.#mustFind) this.#forgetPlace();
+    if (this.#mustFind) this.#resetPosition();
     try {
-      const place = (this.#place ??= await this.#findUnlessClosed());
+      const place = (this.#position ??= await this.#findUnlessClosed());
       if (this.isClosed) return [];
       if (place === undefined) return await this.#pause();
       this.#options.onFound?.();
       this.#feed ??= this.#options.stream.follow(place.sequence);
-      const messages = await within(clock, feedSilenceMsMax, this.#feed.next());
+      const messages = await awaitWithTimeout(clock, feedSilenceMsMax, this.#feed.next());
       const { stream } = this.#options;
       if (messages === undefined) this.#reopen();
-      else if (messages.length === 0) this.#quiet(stream, place);
+      else if (messages.length === 0) this.#checkIdleFeed(stream, place);
       return messages === undefined ? [] : await this.#records(stream, place, messages);
     } catch (error) {
       const { code } = toCronosError(error);
@@ -113,10 +119,10 @@ export class StreamFollower {
     this.#reopen();
   }
 
-  #forgetPlace(): void {
+  #resetPosition(): void {
     this.#reopen();
-    this.#from = logIndex(this.#place?.index ?? this.#from);
-    this.#place = undefined;
+    this.#from = logIndex(this.#position?.index ?? this.#from);
+    this.#position = undefined;
     this.#mustFind = false;
   }
 
@@ -129,7 +135,7 @@ export class StreamFollower {
    * Reopens an idle feed that has not delivered the messages which existed at the previous idle
    * check. After failures, nats-server 2.9.10 sometimes keeps reporting that there is nothing new.
    */
-  #quiet(stream: ShardStream, place: Place): void {
+  #checkIdleFeed(stream: ShardStream, place: FollowPosition): void {
     if (this.#isClosed) return;
     if (this.#endAtQuiet >= place.sequence) this.#reopen();
     const { sequence } = place;
@@ -153,7 +159,7 @@ export class StreamFollower {
    * Runs the search but stops waiting on close(). A takeover waits for the follower to stop, and
    * the search can take as long as an election.
    */
-  #findUnlessClosed(): Promise<Place | undefined> {
+  #findUnlessClosed(): Promise<FollowPosition | undefined> {
     return new Promise((resolve, reject) => {
       this.#endSearch = () => resolve(undefined);
       this.#find().then(resolve, reject);
@@ -164,13 +170,13 @@ export class StreamFollower {
    * Finds where to start reading. Returns undefined if the replying server lacks the earlier
    * records.
    */
-  async #find(): Promise<Place | undefined> {
+  async #find(): Promise<FollowPosition | undefined> {
     const { stream, clock, history } = this.#options;
     const from = this.#from;
     try {
       const tail = await readTail(stream, clock);
       const head = endOfLog(tail).index;
-      const runs = await runsOfTail(stream, clock, tail);
+      const runs = await loadFencedRunsFromTail(stream, clock, tail);
       const own = history?.newest;
       const found = own && (await compareHistory(own, { stream, clock, tail, runs }));
       if (found === "shorter" || from > head + 1) {
@@ -194,12 +200,12 @@ export class StreamFollower {
     const { stream, clock } = this.#options;
     this.#behindSince ??= clock.monotonic();
     if (clock.monotonic() - this.#behindSince < BEHIND_MS_MAX) return undefined;
-    throw endsEarly(stream, index, head);
+    throw streamEndsEarlyError(stream, index, head);
   }
 
   async #records(
     stream: ShardStream,
-    place: Place,
+    place: FollowPosition,
     messages: readonly StreamMessage[],
   ): Promise<LogRecord[]> {
     const records: LogRecord[] = [];
@@ -212,7 +218,7 @@ export class StreamFollower {
       }
       const record = follow(stream, place, message);
       if (record === undefined) continue;
-      this.#options.history?.add(markOf(record));
+      this.#options.history?.add(recordIdentityOf(record));
       records.push(record.record);
     }
     return records;
@@ -222,7 +228,7 @@ export class StreamFollower {
    * Throws if a gap in the feed was caused by a trim. Messages lost in transit are simply read
    * again.
    */
-  async #assertKept(stream: ShardStream, place: Place): Promise<void> {
+  async #assertKept(stream: ShardStream, place: FollowPosition): Promise<void> {
     const { firstSequence } = await stream.state();
     if (firstSequence > place.sequence) throw trimmed(stream, place.index, undefined);
   }
@@ -231,15 +237,15 @@ export class StreamFollower {
 /** Verifies the next message and advances `place`. Returns the record if the message is one. */
 function follow(
   stream: ShardStream,
-  place: Place,
+  place: FollowPosition,
   message: StreamMessage,
-): PlacedRecord | undefined {
+): StreamRecord | undefined {
   const { sequence } = message;
   place.sequence++;
   // Skip the void sequences after a fence, which never hold records.
   if (place.fence > 0 && sequence < place.fence + fenceSpan) return undefined;
   if (isFence(message)) {
-    const fence = fenceOf(stream, message);
+    const fence = decodeFenceMessage(stream, message);
     // The log continues an existing database, whose earlier rows must be copied from another node.
     if (fence.headSequence === 0 && fence.nextIndex > place.index) {
       throw trimmed(stream, place.index, fence.nextIndex);
@@ -255,7 +261,7 @@ function follow(
     place.fence = sequence;
     return undefined;
   }
-  const record = recordOf(stream, message);
+  const record = decodeRecordMessage(stream, message);
   const problem = recordProblem(record, place);
   if (problem !== undefined) throw streamCorruption(stream.name, sequence, problem);
   place.before = record;
@@ -263,11 +269,11 @@ function follow(
   return record;
 }
 
-function recordProblem(record: PlacedRecord, place: Place): string | undefined {
+function recordProblem(record: StreamRecord, place: FollowPosition): string | undefined {
   if (record.fence !== place.fence) {
     return `record under the fence at ${record.fence}, where that at ${place.fence} holds`;
   }
-  if (place.before !== undefined) return successionProblem(record, place.before);
+  if (place.before !== undefined) return recordChainProblem(record, place.before);
   const { index } = record.record;
   return index === place.index ? undefined : `record ${index}, expected ${place.index}`;
 }

@@ -14,8 +14,14 @@ import type { Clock } from "../../ports/clock.ts";
 import { fenceSpan } from "./fence.ts";
 import type { Fence } from "./fence.ts";
 import { fetchMessage, fetchMessages } from "./fetch-message.ts";
-import { fenceOf, isFence, recordOf, streamCorruption, successionProblem } from "./message.ts";
-import type { PlacedRecord } from "./message.ts";
+import {
+  decodeFenceMessage,
+  isFence,
+  decodeRecordMessage,
+  streamCorruption,
+  recordChainProblem,
+} from "./message.ts";
+import type { StreamRecord } from "./message.ts";
 import type { ShardStream, StreamMessage } from "./shard-stream.ts";
 
 export interface StreamTail {
@@ -26,17 +32,17 @@ export interface StreamTail {
   /** The newest fence; undefined in a new stream, or when it was trimmed away. */
   readonly fence: Fence | undefined;
   /** The newest record; undefined when there was none yet. */
-  readonly head: PlacedRecord | undefined;
+  readonly head: StreamRecord | undefined;
 }
 
 /** The index and checksum of a record, which the next record must chain to. */
-export interface LogPlace {
+export interface RecordIndexAndCrc {
   readonly index: number;
   readonly crc: number;
 }
 
 /** Returns the newest record's index and checksum. Without records, the fence provides them. */
-export function endOfLog({ head, fence }: Pick<StreamTail, "head" | "fence">): LogPlace {
+export function endOfLog({ head, fence }: Pick<StreamTail, "head" | "fence">): RecordIndexAndCrc {
   if (head !== undefined) return { index: head.record.index, crc: head.crc };
   return { index: (fence?.nextIndex ?? 1) - 1, crc: fence?.headCrc ?? 0 };
 }
@@ -54,7 +60,7 @@ export async function readTail(stream: ShardStream, clock: Clock): Promise<Strea
   }
   const fenceMessage = newest.find(isFence);
   if (fenceMessage !== undefined) {
-    const fence = fenceOf(stream, fenceMessage);
+    const fence = decodeFenceMessage(stream, fenceMessage);
     const head = await headOfFence(stream, clock, fence);
     return { ...bounds, fenceSequence: fence.sequence, fence, head };
   }
@@ -84,14 +90,14 @@ async function readNewest(
 }
 
 /** Verifies the chain of records among the newest messages, and returns the last record. */
-function verifyRecords(stream: ShardStream, newest: readonly StreamMessage[]): PlacedRecord {
-  let head: PlacedRecord | undefined;
+function verifyRecords(stream: ShardStream, newest: readonly StreamMessage[]): StreamRecord {
+  let head: StreamRecord | undefined;
   const fence = newest.at(-1)?.fence ?? 0;
   for (const message of newest) {
     // Skip any void sequences of the fence that reach into these messages.
     if (message.sequence < fence + fenceSpan) continue;
-    const record = recordOf(stream, message);
-    const problem = head === undefined ? undefined : successionProblem(record, head);
+    const record = decodeRecordMessage(stream, message);
+    const problem = head === undefined ? undefined : recordChainProblem(record, head);
     if (problem !== undefined) throw streamCorruption(stream.name, message.sequence, problem);
     head = record;
   }
@@ -104,9 +110,9 @@ async function headOfFence(
   stream: ShardStream,
   clock: Clock,
   fence: Fence,
-): Promise<PlacedRecord | undefined> {
+): Promise<StreamRecord | undefined> {
   if (fence.headSequence === 0) return undefined;
-  const head = recordOf(stream, await fetchMessage(stream, clock, fence.headSequence));
+  const head = decodeRecordMessage(stream, await fetchMessage(stream, clock, fence.headSequence));
   if (head.crc !== fence.headCrc || head.record.index !== fence.nextIndex - 1) {
     const problem = `it is not the record that the fence at ${fence.sequence} names`;
     throw streamCorruption(stream.name, head.sequence, problem);
@@ -118,10 +124,10 @@ async function headOfFence(
 async function fenceOfHead(
   stream: ShardStream,
   clock: Clock,
-  { head, firstSequence }: { head: PlacedRecord; firstSequence: number },
+  { head, firstSequence }: { head: StreamRecord; firstSequence: number },
 ): Promise<Fence | undefined> {
   if (head.fence < firstSequence) return undefined;
-  const fence = fenceOf(stream, await fetchMessage(stream, clock, head.fence));
+  const fence = decodeFenceMessage(stream, await fetchMessage(stream, clock, head.fence));
   if (sequenceUnderFence(fence, head.record.index) === head.sequence) return fence;
   const problem = `record ${head.record.index} is out of place under the fence at ${head.fence}`;
   throw streamCorruption(stream.name, head.sequence, problem);

@@ -6,26 +6,26 @@ import { isCronosError } from "../../base/errors.ts";
 import { epoch } from "../../base/ids.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { takeOver } from "./take-over.ts";
-import type { Claim, OwnTail } from "./take-over.ts";
+import { takeOverStream } from "./take-over.ts";
+import type { WriterClaim, ClaimedStreamTail } from "./take-over.ts";
 
 const clock = new SimulatedClock();
 const random = new SeededRandom(7);
 
-function claimOf(leadership: number, writer: string): Claim {
+function claimOf(leadership: number, writer: string): WriterClaim {
   return { epoch: epoch(leadership), writer: Buffer.alloc(16, writer), expectedFence: undefined };
 }
 
-function take(stream: SimulatedStream, claim: Claim, faults: StreamFaults = noFaults) {
+function take(stream: SimulatedStream, claim: WriterClaim, faults: StreamFaults = noFaults) {
   const connection = stream.connect({ clock, random, faults });
-  return untilSettled<OwnTail>(clock, takeOver(connection, clock, claim));
+  return untilSettled<ClaimedStreamTail>(clock, takeOverStream(connection, clock, claim));
 }
 
 function isFenced(error: unknown): boolean {
   return isCronosError(error, "FENCED");
 }
 
-test("takeOver() of a new stream places a fence and its fillers", async () => {
+test("takeOverStream() of a new stream places a fence and its fillers", async () => {
   const stream = new SimulatedStream();
   const tail = await take(stream, claimOf(1, "a"));
   assert.equal(tail.fence.sequence, 1);
@@ -34,7 +34,7 @@ test("takeOver() of a new stream places a fence and its fillers", async () => {
   assert.equal(stream.lastSequence, 16);
 });
 
-test("takeOver() by a later writer appends a fence that links to the previous one", async () => {
+test("takeOverStream() by a later writer appends a fence that links to the previous one", async () => {
   const stream = new SimulatedStream();
   await take(stream, claimOf(1, "a"));
   const tail = await take(stream, claimOf(1, "b"));
@@ -43,7 +43,7 @@ test("takeOver() by a later writer appends a fence that links to the previous on
   assert.equal(stream.lastSequence, 32);
 });
 
-test("takeOver() again with the same claim finds its fence", async () => {
+test("takeOverStream() again with the same claim finds its fence", async () => {
   const stream = new SimulatedStream();
   await take(stream, claimOf(1, "a"));
   const tail = await take(stream, claimOf(1, "a"));
@@ -51,21 +51,21 @@ test("takeOver() again with the same claim finds its fence", async () => {
   assert.equal(stream.lastSequence, 16);
 });
 
-test("takeOver() with an older epoch is FENCED", async () => {
+test("takeOverStream() with an older epoch is FENCED", async () => {
   const stream = new SimulatedStream();
   await take(stream, claimOf(5, "a"));
   await assert.rejects(take(stream, claimOf(4, "b")), isFenced);
   assert.equal(stream.lastSequence, 16);
 });
 
-test("takeOver() after an unexpected fence is FENCED", async () => {
+test("takeOverStream() after an unexpected fence is FENCED", async () => {
   const stream = new SimulatedStream();
   await take(stream, claimOf(1, "a"));
   await take(stream, claimOf(1, "b"));
   await assert.rejects(take(stream, { ...claimOf(1, "c"), expectedFence: 1 }), isFenced);
 });
 
-test("takeOver() completes the fillers of a writer that died during its takeover", async () => {
+test("takeOverStream() completes the fillers of a writer that died during its takeover", async () => {
   const whole = new SimulatedStream();
   await take(whole, claimOf(1, "a"));
   const stream = new SimulatedStream();
@@ -76,7 +76,7 @@ test("takeOver() completes the fillers of a writer that died during its takeover
   assert.equal(tail.fence.sequence, 17);
 });
 
-test("takeOver() ignores a deposed writer's messages after a fence", async () => {
+test("takeOverStream() ignores a deposed writer's messages after a fence", async () => {
   const whole = new SimulatedStream();
   await take(whole, claimOf(1, "a"));
   const stream = new SimulatedStream();
@@ -89,7 +89,7 @@ test("takeOver() ignores a deposed writer's messages after a fence", async () =>
   assert.equal(tail.fence.sequence, 17);
 });
 
-test("takeOver() of two at once leaves one writer", async () => {
+test("takeOverStream() of two at once leaves one writer", async () => {
   const stream = new SimulatedStream();
   const faults = { ...noFaults, delayMsMax: 100 };
   const outcomes = await Promise.allSettled([
@@ -101,7 +101,7 @@ test("takeOver() of two at once leaves one writer", async () => {
   assert.ok(kept.length >= 1);
 });
 
-test("takeOver() without replies gives up with UNAVAILABLE", async () => {
+test("takeOverStream() without replies gives up with UNAVAILABLE", async () => {
   const faults = { ...noFaults, noAnswerToRead: 1 };
   const taking = take(new SimulatedStream(), claimOf(1, "a"), faults);
   await assert.rejects(taking, (error) => isCronosError(error, "UNAVAILABLE"));

@@ -19,10 +19,10 @@ import type { Clock } from "../../ports/clock.ts";
 import { sleep } from "../../ports/sleep.ts";
 import { encodeFence, fenceSpan } from "./fence.ts";
 import type { Fence } from "./fence.ts";
-import { isPassing } from "./fetch-message.ts";
+import { isTransientReadError } from "./fetch-message.ts";
 import type { ShardStream } from "./shard-stream.ts";
 import { endOfLog, readTail } from "./stream-tail.ts";
-import type { LogPlace, StreamTail } from "./stream-tail.ts";
+import type { RecordIndexAndCrc, StreamTail } from "./stream-tail.ts";
 
 /** A cluster that lost its leader has a new one within 10 s. */
 const takeOverMsMax = 30_000;
@@ -32,7 +32,7 @@ const takeOverMsMax = 30_000;
  */
 const backoff = { firstMs: 20, maxMs: 250 };
 
-export interface Claim {
+export interface WriterClaim {
   readonly epoch: Epoch;
   /** A random id that is unique to this claim, by which the writer recognizes its fence. */
   readonly writer: Uint8Array;
@@ -45,11 +45,11 @@ export interface Claim {
    * The index and checksum after which the log starts if the stream has no records. Default: a new
    * log.
    */
-  readonly begin?: LogPlace | undefined;
+  readonly begin?: RecordIndexAndCrc | undefined;
 }
 
 /** The tail of a stream that was taken over: its newest fence is the caller's. */
-export interface OwnTail extends StreamTail {
+export interface ClaimedStreamTail extends StreamTail {
   readonly fence: Fence;
 }
 
@@ -57,7 +57,11 @@ export interface OwnTail extends StreamTail {
  * Places our fence and resolves with the new tail. Throws FENCED, UNAVAILABLE, CORRUPTION or
  * DISK_FULL.
  */
-export async function takeOver(stream: ShardStream, clock: Clock, claim: Claim): Promise<OwnTail> {
+export async function takeOverStream(
+  stream: ShardStream,
+  clock: Clock,
+  claim: WriterClaim,
+): Promise<ClaimedStreamTail> {
   const startedAt = clock.monotonic();
   let placedAt = 0;
   let problem: unknown;
@@ -74,7 +78,7 @@ export async function takeOver(stream: ShardStream, clock: Clock, claim: Claim):
         continue;
       }
     } catch (error) {
-      if (!isPassing(error) || stream.isClosed()) throw error;
+      if (!isTransientReadError(error) || stream.isClosed()) throw error;
       problem = error;
     }
     if (clock.monotonic() - startedAt > takeOverMsMax) throw unavailable(stream, problem);
@@ -82,7 +86,7 @@ export async function takeOver(stream: ShardStream, clock: Clock, claim: Claim):
   }
 }
 
-function ownFence({ fence }: StreamTail, { writer }: Claim): Fence | undefined {
+function ownFence({ fence }: StreamTail, { writer }: WriterClaim): Fence | undefined {
   return fence !== undefined && Buffer.compare(fence.writer, writer) === 0 ? fence : undefined;
 }
 
@@ -93,7 +97,7 @@ function isVoidFull(tail: StreamTail): boolean {
 function assertNotFenced(
   stream: ShardStream,
   tail: StreamTail,
-  claim: Claim & { readonly placedAt: number },
+  claim: WriterClaim & { readonly placedAt: number },
 ): void {
   const epochInLog = Math.max(tail.fence?.epoch ?? 0, tail.head?.record.epoch ?? 0);
   // If the tail includes our fence's sequence but ends with another fence, a newer writer has taken
@@ -125,7 +129,11 @@ export function fencedError(
  * Publishes our fence. Returns false if that was not confirmed; the next tail read shows the
  * outcome.
  */
-async function placeFence(stream: ShardStream, tail: StreamTail, claim: Claim): Promise<boolean> {
+async function placeFence(
+  stream: ShardStream,
+  tail: StreamTail,
+  claim: WriterClaim,
+): Promise<boolean> {
   const { head, lastSequence } = tail;
   const sequence = lastSequence + 1;
   const end = (head === undefined ? claim.begin : undefined) ?? endOfLog(tail);

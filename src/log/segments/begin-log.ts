@@ -4,8 +4,8 @@
  */
 import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
-import { namedSegments } from "./log-directory.ts";
-import { LogEnd } from "./log-end.ts";
+import { listSegmentFiles } from "./log-directory.ts";
+import { LogEndFile } from "./log-end.ts";
 import { segmentName } from "./segment-format.ts";
 import type { LogPosition } from "./segment-format.ts";
 import { SegmentWriter } from "./segment-writer.ts";
@@ -27,7 +27,7 @@ export async function beginLog(
   },
 ): Promise<void> {
   await disk.makeDirectory(directory);
-  const end = await LogEnd.open(disk, directory);
+  const end = await LogEndFile.open(disk, directory);
   const header = { salt: Buffer.from(random.bytes(8)), before, hasEnd: end.isKept };
   const path = `${directory}/${segmentName(before.index + 1)}`;
   const options = { durableWrites: true, segmentBytes: 0 };
@@ -36,7 +36,7 @@ export async function beginLog(
   await (await SegmentWriter.create(disk, unfinished, options)).close();
   await disk.rename(unfinished.path, path);
   await disk.syncDirectory(directory);
-  for (const segment of await namedSegments(disk, directory)) {
+  for (const segment of await listSegmentFiles(disk, directory)) {
     if (segment.path !== path) await disk.remove(segment.path);
   }
   await disk.syncDirectory(directory);
@@ -48,7 +48,7 @@ export async function beginLog(
  * Removes a log, oldest segment first, so that an interruption leaves a valid suffix of the log.
  */
 export async function removeLog(disk: Disk, directory: string): Promise<void> {
-  for (const { path } of await namedSegments(disk, directory)) {
+  for (const { path } of await listSegmentFiles(disk, directory)) {
     await disk.remove(path);
     await disk.syncDirectory(directory);
   }

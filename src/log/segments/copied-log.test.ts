@@ -7,14 +7,14 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import { SimulatedDisk } from "../../ports/simulated-disk.ts";
 import { RecordStream } from "../record-stream.ts";
-import { CopiedLog } from "./copied-log.ts";
-import { HeldRecords } from "./held-records.ts";
-import { HeldSegments } from "./held-segments.ts";
+import { LogCopyWriter } from "./copied-log.ts";
+import { PinnedLogReader } from "./held-records.ts";
+import { PinnedSegments } from "./held-segments.ts";
 import { openSegmentLog } from "./segment-log.ts";
 
 const bodyBytesMax = 10_000;
 
-test("HeldRecords reads what was trimmed meanwhile, and CopiedLog writes it", async () => {
+test("PinnedLogReader reads what was trimmed meanwhile, and LogCopyWriter writes it", async () => {
   const random = new SeededRandom(1);
   const parts = { disk: new SimulatedDisk(random), clock: new RealClock(), random };
   const log = await openSegmentLog("log", parts, { segmentBytes: 2500 });
@@ -26,7 +26,7 @@ test("HeldRecords reads what was trimmed meanwhile, and CopiedLog writes it", as
     }
   };
   await append(5);
-  const held = new HeldSegments({ ...parts, directory: "log" });
+  const held = new PinnedSegments({ ...parts, directory: "log" });
   await held.look();
   await log.trim(logIndex(5));
   await append(4);
@@ -34,15 +34,15 @@ test("HeldRecords reads what was trimmed meanwhile, and CopiedLog writes it", as
   const file = await parts.disk.open((await log.stats()).segments.at(-1) ?? "", { mode: "write" });
   await file.write([Buffer.from("half")], (await file.size()) + 1024);
   const read = (after: number, untilTime = 100) => {
-    return new HeldRecords(held, parts.clock, { after, target: 8, untilTime });
+    return new PinnedLogReader(held, parts.clock, { after, target: 8, untilTime });
   };
 
   const records = read(3);
-  let copy: CopiedLog | undefined;
+  let copy: LogCopyWriter | undefined;
   let stream: RecordStream | undefined;
   await parts.disk.makeDirectory("copy");
   for await (const bytes of records.bytes()) {
-    copy ??= await CopiedLog.begin({ ...parts, directory: "copy" }, records.before);
+    copy ??= await LogCopyWriter.begin({ ...parts, directory: "copy" }, records.before);
     stream ??= new RecordStream(records.before, bodyBytesMax);
     for (const half of [bytes.subarray(0, 500), bytes.subarray(500)]) {
       for (const record of stream.add(half)) await copy.append(record);
@@ -61,15 +61,15 @@ test("HeldRecords reads what was trimmed meanwhile, and CopiedLog writes it", as
   assert.deepEqual([fewer.before.index, fewer.position.index], [8, 8]);
   await held.close();
 
-  const late = new HeldSegments({ ...parts, directory: "log" });
+  const late = new PinnedSegments({ ...parts, directory: "log" });
   await late.look();
-  const missing = new HeldRecords(late, parts.clock, { after: 3, target: 8, untilTime: 100 });
+  const missing = new PinnedLogReader(late, parts.clock, { after: 3, target: 8, untilTime: 100 });
   await assert.rejects(missing.bytes().next(), hasCode("CORRUPTION"));
   await late.close();
   await log.close();
 });
 
-test("HeldRecords begins in the middle of a long segment, and reports damage", async () => {
+test("PinnedLogReader begins in the middle of a long segment, and reports damage", async () => {
   const random = new SeededRandom(1);
   const clock = new RealClock();
   clock.after = (_ms, fire) => {
@@ -83,10 +83,10 @@ test("HeldRecords begins in the middle of a long segment, and reports damage", a
     await log.append({ index: logIndex(index), time: index, epoch: epoch(1), chunks });
   }
   await log.close();
-  const held = new HeldSegments({ ...parts, directory: "log" });
+  const held = new PinnedSegments({ ...parts, directory: "log" });
   await held.look();
   const read = async (after: number, target: number): Promise<number[]> => {
-    const records = new HeldRecords(held, parts.clock, { after, target, untilTime: 100 });
+    const records = new PinnedLogReader(held, parts.clock, { after, target, untilTime: 100 });
     const first: number[] = [];
     for await (const bytes of records.bytes()) first.push(bytes[40] ?? 0);
     assert.deepEqual([records.before.index, records.before.time], [after, after]);

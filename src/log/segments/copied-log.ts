@@ -8,8 +8,13 @@ import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import { recordBytes } from "../record.ts";
 import type { DecodedRecord } from "../record.ts";
-import { LogEnd } from "./log-end.ts";
-import { encodeMark, markBytes, segmentHeaderBytes, segmentName } from "./segment-format.ts";
+import { LogEndFile } from "./log-end.ts";
+import {
+  encodeWriteMark,
+  writeMarkBytes,
+  segmentHeaderBytes,
+  segmentName,
+} from "./segment-format.ts";
 import type { LogPosition } from "./segment-format.ts";
 import { positionAfter } from "./segment-scanner.ts";
 import { SegmentWriter } from "./segment-writer.ts";
@@ -26,9 +31,9 @@ interface CopiedLogParts {
   readonly directory: string;
 }
 
-export class CopiedLog {
+export class LogCopyWriter {
   readonly #parts: CopiedLogParts;
-  readonly #end: LogEnd;
+  readonly #end: LogEndFile;
   #writer: SegmentWriter;
   /** The position of the last record that was written to the file. */
   #written: LogPosition;
@@ -38,7 +43,7 @@ export class CopiedLog {
 
   private constructor(
     parts: CopiedLogParts,
-    { end, writer }: { readonly end: LogEnd; readonly writer: SegmentWriter },
+    { end, writer }: { readonly end: LogEndFile; readonly writer: SegmentWriter },
   ) {
     this.#parts = parts;
     this.#end = end;
@@ -48,10 +53,10 @@ export class CopiedLog {
   }
 
   /** Begins a log whose first record follows `before`. */
-  static async begin(parts: CopiedLogParts, before: LogPosition): Promise<CopiedLog> {
-    const end = await LogEnd.open(parts.disk, parts.directory);
+  static async begin(parts: CopiedLogParts, before: LogPosition): Promise<LogCopyWriter> {
+    const end = await LogEndFile.open(parts.disk, parts.directory);
     const writer = await beginSegment(parts, before, end);
-    return new CopiedLog(parts, { end, writer });
+    return new LogCopyWriter(parts, { end, writer });
   }
 
   /** The position of the last appended record. */
@@ -93,7 +98,7 @@ export class CopiedLog {
 
   async #write(): Promise<void> {
     const { offset } = this.#writer;
-    const isFull = offset + markBytes + this.#waitingBytes > segmentBytesMax;
+    const isFull = offset + writeMarkBytes + this.#waitingBytes > segmentBytesMax;
     if (isFull && offset > segmentHeaderBytes) {
       await this.#writer.sync();
       await this.#writer.complete();
@@ -104,11 +109,11 @@ export class CopiedLog {
   }
 
   async #writeMarked(durableIndex: number): Promise<void> {
-    const byteLength = markBytes + this.#waitingBytes;
+    const byteLength = writeMarkBytes + this.#waitingBytes;
     const { index, chain } = this.#written;
     const mark = { durableIndex, firstIndex: index + 1, byteLength, chain };
     const { offset, header } = this.#writer;
-    const chunks = [encodeMark({ offset, mark }, header.salt), ...this.#waiting];
+    const chunks = [encodeWriteMark({ offset, mark }, header.salt), ...this.#waiting];
     await this.#writer.write(chunks, byteLength);
     this.#waiting = [];
     this.#waitingBytes = 0;
@@ -118,7 +123,7 @@ export class CopiedLog {
 function beginSegment(
   { disk, random, directory }: CopiedLogParts,
   before: LogPosition,
-  end: LogEnd,
+  end: LogEndFile,
 ): Promise<SegmentWriter> {
   const header = { salt: Buffer.from(random.bytes(8)), before, hasEnd: end.isKept };
   const path = `${directory}/${segmentName(before.index + 1)}`;

@@ -1,6 +1,7 @@
 /**
  * Repairs a log that cannot be read to its end, for `cronosdb repair`, by discarding the records
- * from the damage onward. planCut() reports which records would be lost, and changes nothing.
+ * from the damage onward. planLogTruncation() reports which records would be lost, and changes
+ * nothing.
  *
  *   log     1 ......... after | missing, or damaged ...... known end
  *   store   1 ... applied
@@ -13,14 +14,14 @@ import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import { changeAndSync } from "../../ports/whole-file.ts";
 import { beginLog } from "./begin-log.ts";
-import { namedSegments } from "./log-directory.ts";
-import { LogEnd, missingEnd, readLogEnd } from "./log-end.ts";
-import { findNewest, positionOfNewLog } from "./open-segments.ts";
+import { listSegmentFiles } from "./log-directory.ts";
+import { LogEndFile, describeMissingLogEnd, readLogEnd } from "./log-end.ts";
+import { findNewestSegment, positionOfNewLog } from "./open-segments.ts";
 import { bodyBytesMax } from "./segment-appender.ts";
 import { verifySegments } from "./verify-segments.ts";
 import type { LogProblem, SegmentReport } from "./verify-segments.ts";
 
-export interface LogCut {
+export interface LogTruncationPlan {
   /** The reason for the cut, as a sentence without a final period. */
   readonly reason: string;
   /** The range of lost records, or undefined if the store already has them all. */
@@ -42,11 +43,11 @@ interface Damage extends LogProblem {
  * Plans the repair of the log in `directory`, or returns undefined if it needs none. The store has
  * the records up to `appliedIndex`, so earlier damage does not matter.
  */
-export async function planCut(
+export async function planLogTruncation(
   disk: Disk,
   directory: string,
   appliedIndex: number,
-): Promise<LogCut | undefined> {
+): Promise<LogTruncationPlan | undefined> {
   const reports: SegmentReport[] = [];
   const jumps = new Map<number, number>();
   let last = 0;
@@ -74,19 +75,19 @@ export async function planCut(
   const index = reports.at(-1)?.lastIndex ?? 0;
   const file = reports.at(-1)?.file ?? directory;
   const hasEnd = reports.some((report) => report.hasEnd);
-  const missing = missingEnd(known, { directory, file, index, hasEnd });
+  const missing = describeMissingLogEnd(known, { directory, file, index, hasEnd });
   if (missing === undefined && index >= appliedIndex) return undefined;
   const state = `Log ends at record ${index}, but the store has records up to ${appliedIndex}`;
   const lost = lostRecords(Math.max(index, appliedIndex), known);
   return { reason: missing ?? state, lost, at: undefined, appliedIndex };
 }
 
-function lostRecords(kept: number, last: number | undefined): LogCut["lost"] {
+function lostRecords(kept: number, last: number | undefined): LogTruncationPlan["lost"] {
   return last !== undefined && last <= kept ? undefined : { first: kept + 1, last };
 }
 
-/** Applies a plan from planCut(), which makes the log in `directory` usable again. */
-export async function cutLog(
+/** Applies a plan from planLogTruncation(), which makes the log in `directory` usable again. */
+export async function truncateLog(
   disk: Disk,
   {
     directory,
@@ -94,14 +95,14 @@ export async function cutLog(
     random,
   }: {
     readonly directory: string;
-    readonly cut: LogCut;
+    readonly cut: LogTruncationPlan;
     readonly random: Random;
   },
 ): Promise<void> {
   const { at, appliedIndex } = cut;
   await disk.makeDirectory(directory);
   if (at !== undefined) await removeFrom(disk, directory, at);
-  const newest = await findNewest(disk, directory, bodyBytesMax);
+  const newest = await findNewestSegment(disk, directory, bodyBytesMax);
   const position = newest?.tail.position ?? positionOfNewLog;
   const head = position.index;
   if (head < appliedIndex || newest === undefined) {
@@ -109,7 +110,7 @@ export async function cutLog(
     await beginLog(disk, { directory, before, random });
     return;
   }
-  const end = await LogEnd.open(disk, directory);
+  const end = await LogEndFile.open(disk, directory);
   end.reached(head);
   await end.finish();
 }
@@ -122,7 +123,7 @@ async function removeFrom(
   directory: string,
   { file, offset }: { readonly file: string; readonly offset: number },
 ): Promise<void> {
-  const segments = await namedSegments(disk, directory);
+  const segments = await listSegmentFiles(disk, directory);
   for (const { path } of segments.toReversed()) {
     if (path === file && offset > 0) break;
     await disk.remove(path);

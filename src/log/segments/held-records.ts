@@ -7,26 +7,26 @@
  */
 import { must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
-import { incompleteError } from "../../base/incomplete.ts";
+import { missingFileError } from "../../base/incomplete.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { DiskFile } from "../../ports/disk.ts";
 import { recordBytes } from "../record.ts";
 import type { DecodedRecord } from "../record.ts";
-import type { HeldSegments } from "./held-segments.ts";
+import type { PinnedSegments } from "./held-segments.ts";
 import { readSegmentHeader } from "./open-segments.ts";
 import { bodyBytesMax } from "./segment-appender.ts";
 import { segmentHeaderBytes } from "./segment-format.ts";
 import type { LogPosition, SegmentHeader } from "./segment-format.ts";
 import { positionAfter, SegmentScanner } from "./segment-scanner.ts";
 import type { ScanEnd, ScanFault, ScanStart } from "./segment-scanner.ts";
-import { findMarkFor, firstMarkFrom } from "./segment-search.ts";
-import { corruption } from "./segment-tail.ts";
+import { findWriteMarkBeforeIndex, findFirstWriteMark } from "./segment-search.ts";
+import { segmentCorruptionError } from "./segment-tail.ts";
 
 /** How many times a half-finished write is read again before it counts as corrupt. */
 const TRIES_MAX = 100;
 const TRY_MS = 20;
 
-export interface HeldRange {
+export interface PinnedLogRange {
   /** Reading starts with the record after this index. */
   readonly after: number;
   /** An index that the log is known to reach. An earlier end is an error. */
@@ -38,14 +38,14 @@ export interface HeldRange {
   readonly untilTime: number;
 }
 
-export class HeldRecords {
+export class PinnedLogReader {
   #position: LogPosition | undefined;
   #before: LogPosition | undefined;
-  readonly #segments: HeldSegments;
+  readonly #segments: PinnedSegments;
   readonly #clock: Clock;
-  readonly #range: HeldRange;
+  readonly #range: PinnedLogRange;
 
-  constructor(segments: HeldSegments, clock: Clock, range: HeldRange) {
+  constructor(segments: PinnedSegments, clock: Clock, range: PinnedLogRange) {
     this.#segments = segments;
     this.#clock = clock;
     this.#range = range;
@@ -132,7 +132,7 @@ export class HeldRecords {
     if (index <= before.index) return begin;
     const high = await file.size();
     const search = { salt, index, low: begin.offset, high, distanceMax: 0 };
-    const found = await findMarkFor(file, search);
+    const found = await findWriteMarkBeforeIndex(file, search);
     if (found === undefined) return begin;
     const { firstIndex, chain } = found.mark;
     return { offset: found.offset, index: firstIndex - 1, chain };
@@ -144,18 +144,18 @@ export class HeldRecords {
 
   #checkFollows(file: DiskFile, { before }: SegmentHeader): void {
     if (before.index === this.#position?.index && before.chain === this.#position.chain) return;
-    throw corruption(file.path, 0, "it does not follow the previous segment");
+    throw segmentCorruptionError(file.path, 0, "it does not follow the previous segment");
   }
 
   #broken(file: DiskFile, step: ScanEnd | ScanFault): CronosError {
     const problem = step.kind === "fault" ? step.problem : "zeros instead of a write";
-    return corruption(file.path, step.offset, problem);
+    return segmentCorruptionError(file.path, step.offset, problem);
   }
 
   #missing(): CronosError {
     const { directory, indexes } = this.#segments;
     const state = `it starts at record ${indexes[0] ?? 0}, expected ${this.#range.after + 1}`;
-    return incompleteError(`Log in ${directory} is incomplete: ${state}`, directory);
+    return missingFileError(`Log in ${directory} is incomplete: ${state}`, directory);
   }
 }
 
@@ -172,6 +172,6 @@ async function isEnd(
   salt: Buffer,
   { offset, index }: { readonly offset: number; readonly index: number },
 ): Promise<boolean> {
-  const next = await firstMarkFrom(file, { start: offset + 1, end: await file.size(), salt });
+  const next = await findFirstWriteMark(file, { start: offset + 1, end: await file.size(), salt });
   return next === undefined || next.mark.durableIndex <= index;
 }

@@ -2,22 +2,22 @@
  * Keeps a log's segment files open while the log is written and trimmed, possibly by another
  * process. An open file stays readable after it is deleted.
  */
-import { systemCode } from "../../base/any-realm.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
-import { namedSegments } from "./log-directory.ts";
+import { listSegmentFiles } from "./log-directory.ts";
 
 /** The polling interval for new segments. A server needs at least seconds to fill and trim one. */
-const LOOK_MS = 100;
+const POLL_MS = 100;
 
-export class HeldSegments {
+export class PinnedSegments {
   readonly directory: string;
   readonly #disk: Disk;
   readonly #clock: Clock;
   /** The open segment files, keyed by their first record index. */
   readonly #files = new Map<number, DiskFile>();
   #timer: Timer | undefined;
-  #looking: Promise<void> = Promise.resolve();
+  #polling: Promise<void> = Promise.resolve();
   #isClosed = false;
 
   constructor(parts: { readonly disk: Disk; readonly clock: Clock; readonly directory: string }) {
@@ -39,32 +39,32 @@ export class HeldSegments {
   async follow(): Promise<void> {
     await this.look();
     if (this.#isClosed) return;
-    this.#timer = this.#clock.after(LOOK_MS, () => void this.follow().catch(() => {}));
+    this.#timer = this.#clock.after(POLL_MS, () => void this.follow().catch(() => {}));
   }
 
   /** Opens any segments that were created since the last poll. */
   look(): Promise<void> {
-    this.#looking = this.#looking.catch(() => {}).then(() => this.#look());
-    return this.#looking;
+    this.#polling = this.#polling.catch(() => {}).then(() => this.#poll());
+    return this.#polling;
   }
 
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#timer?.cancel();
-    await this.#looking.catch(() => {});
+    await this.#polling.catch(() => {});
     for (const file of this.#files.values()) await file.close();
     this.#files.clear();
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     if (this.#isClosed) return;
-    for (const { firstIndex, path } of await namedSegments(this.#disk, this.directory)) {
+    for (const { firstIndex, path } of await listSegmentFiles(this.#disk, this.directory)) {
       if (this.#files.has(firstIndex)) continue;
       try {
         this.#files.set(firstIndex, await this.#disk.open(path, { mode: "read" }));
       } catch (error) {
         // ENOENT means that the segment was trimmed after the directory was listed.
-        if (systemCode(error) !== "ENOENT") throw error;
+        if (systemErrorCode(error) !== "ENOENT") throw error;
       }
     }
   }

@@ -11,12 +11,12 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { readTail } from "./open-segments.ts";
+import { readTailOfSegmentFile } from "./open-segments.ts";
 import { bodyBytesMax } from "./segment-appender.ts";
 import { parseOldSegmentName, parseSegmentName, segmentName } from "./segment-format.ts";
 
 /** A segment file under its new or its old name. */
-export interface NamedSegment {
+export interface SegmentFileEntry {
   readonly firstIndex: number;
   readonly path: string;
   readonly isOld: boolean;
@@ -28,7 +28,7 @@ export interface NamedSegment {
  */
 export async function findLogDirectory(disk: Disk, dataDir: string): Promise<string | undefined> {
   for (const directory of [`${dataDir}/records`, `${dataDir}/log`]) {
-    if ((await namedSegments(disk, directory)).length > 0) return directory;
+    if ((await listSegmentFiles(disk, directory)).length > 0) return directory;
   }
   return undefined;
 }
@@ -47,9 +47,9 @@ export async function openLogDirectory(disk: Disk, dataDir: string): Promise<str
  * Lists the segments with current or legacy names, sorted by first index. A missing directory has
  * none.
  */
-export async function namedSegments(disk: Disk, directory: string): Promise<NamedSegment[]> {
+export async function listSegmentFiles(disk: Disk, directory: string): Promise<SegmentFileEntry[]> {
   if (!(await disk.exists(directory))) return [];
-  const segments: NamedSegment[] = [];
+  const segments: SegmentFileEntry[] = [];
   for (const name of await disk.list(directory)) {
     const old = parseOldSegmentName(name);
     const firstIndex = old ?? parseSegmentName(name);
@@ -62,9 +62,9 @@ export async function namedSegments(disk: Disk, directory: string): Promise<Name
 async function moveDirectory(disk: Disk, dataDir: string): Promise<string> {
   const directory = `${dataDir}/records`;
   const oldDirectory = `${dataDir}/log`;
-  const old = await namedSegments(disk, oldDirectory);
+  const old = await listSegmentFiles(disk, oldDirectory);
   if (old.length === 0) return directory;
-  if ((await namedSegments(disk, directory)).length > 0) {
+  if ((await listSegmentFiles(disk, directory)).length > 0) {
     for (const segment of old) {
       if (await holdsRecords(disk, segment)) throw twoLogs(directory, segment.path);
     }
@@ -80,7 +80,7 @@ async function moveDirectory(disk: Disk, dataDir: string): Promise<string> {
 }
 
 async function renameSegments(disk: Disk, directory: string): Promise<void> {
-  const segments = await namedSegments(disk, directory);
+  const segments = await listSegmentFiles(disk, directory);
   const old = segments.filter(({ isOld }) => isOld);
   if (old.length === 0) return;
   const known = new Set(segments.flatMap(({ isOld, firstIndex }) => (isOld ? [] : firstIndex)));
@@ -93,8 +93,8 @@ async function renameSegments(disk: Disk, directory: string): Promise<void> {
   await disk.syncDirectory(directory);
 }
 
-async function holdsRecords(disk: Disk, { path, firstIndex }: NamedSegment): Promise<boolean> {
-  const tail = await readTail(disk, { path, firstIndex, bodyBytesMax });
+async function holdsRecords(disk: Disk, { path, firstIndex }: SegmentFileEntry): Promise<boolean> {
+  const tail = await readTailOfSegmentFile(disk, { path, firstIndex, bodyBytesMax });
   return tail !== undefined && tail.position.index >= firstIndex;
 }
 

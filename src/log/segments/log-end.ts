@@ -13,10 +13,10 @@
  * exists, so a copy of the log without it is also detected.
  */
 import { crc32 } from "node:zlib";
-import { systemCode } from "../../base/any-realm.ts";
-import { incompleteError } from "../../base/incomplete.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
+import { missingFileError } from "../../base/incomplete.ts";
 import type { Disk, FileWriter } from "../../ports/disk.ts";
-import { readFrom } from "../../ports/whole-file.ts";
+import { withReadOnlyFile } from "../../ports/whole-file.ts";
 
 const magic = Buffer.from("CRNSEND1", "latin1");
 const endBytes = 20;
@@ -33,7 +33,7 @@ export function logEndPath(directory: string): string {
 export async function readLogEnd(disk: Disk, directory: string): Promise<number | undefined> {
   const path = logEndPath(directory);
   if (!(await disk.exists(path))) return undefined;
-  return readFrom(disk, path, async (file) => {
+  return withReadOnlyFile(disk, path, async (file) => {
     const bytes = Buffer.alloc(endBytes);
     const count = await file.read(bytes, 0);
     // A full disk, or a power loss during creation, may have left the file incomplete.
@@ -49,7 +49,7 @@ function readIndex(bytes: Buffer): number {
 /**
  * The actual end of a log, and whether its newest segment's header says that an `end` file exists.
  */
-export interface FoundEnd {
+export interface ObservedLogEnd {
   readonly directory: string;
   /** The path of the newest segment. */
   readonly file: string;
@@ -61,14 +61,17 @@ export interface FoundEnd {
  * Throws CORRUPTION if the log once had records after `found`. `known` is the result of
  * readLogEnd().
  */
-export function checkLogEnd(known: number | undefined, found: FoundEnd): void {
-  const missing = missingEnd(known, found);
+export function checkLogEnd(known: number | undefined, found: ObservedLogEnd): void {
+  const missing = describeMissingLogEnd(known, found);
   if (missing === undefined) return;
-  throw incompleteError(missing, found.file, { isRepairable: true });
+  throw missingFileError(missing, found.file, { isRepairable: true });
 }
 
 /** Describes the loss if records or the `end` file are missing. Returns undefined otherwise. */
-export function missingEnd(known: number | undefined, found: FoundEnd): string | undefined {
+export function describeMissingLogEnd(
+  known: number | undefined,
+  found: ObservedLogEnd,
+): string | undefined {
   const { index, directory, hasEnd } = found;
   const state = `Log ends at record ${index}, in ${found.file}`;
   if (known === undefined) {
@@ -79,7 +82,7 @@ export function missingEnd(known: number | undefined, found: FoundEnd): string |
 }
 
 /** Writes the `end` file while the log is open. */
-export class LogEnd {
+export class LogEndFile {
   readonly #disk: Disk;
   readonly #path: string;
   readonly #writer: FileWriter | undefined;
@@ -96,15 +99,15 @@ export class LogEnd {
    * Opens or durably creates the file. If a full disk prevents that, the returned object writes
    * nothing.
    */
-  static async open(disk: Disk, directory: string): Promise<LogEnd> {
+  static async open(disk: Disk, directory: string): Promise<LogEndFile> {
     const path = logEndPath(directory);
     const isNew = !(await disk.exists(path));
     let writer: FileWriter;
     try {
       writer = disk.openWriter(path);
     } catch (error) {
-      if (systemCode(error) === undefined) throw error;
-      return new LogEnd(disk, path);
+      if (systemErrorCode(error) === undefined) throw error;
+      return new LogEndFile(disk, path);
     }
     try {
       if (isNew) await disk.syncDirectory(directory);
@@ -112,7 +115,7 @@ export class LogEnd {
       writer.close();
       throw error;
     }
-    return new LogEnd(disk, path, writer);
+    return new LogEndFile(disk, path, writer);
   }
 
   /** Whether the `end` file could be opened and is being maintained. */

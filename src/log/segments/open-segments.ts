@@ -4,9 +4,9 @@
  */
 import type { Disk } from "../../ports/disk.ts";
 import { epoch } from "../../base/ids.ts";
-import { changeAndSync, readFrom } from "../../ports/whole-file.ts";
-import { isBlank } from "../record.ts";
-import { checkLogEnd, LogEnd, readLogEnd } from "./log-end.ts";
+import { changeAndSync, withReadOnlyFile } from "../../ports/whole-file.ts";
+import { isAllZeros } from "../record.ts";
+import { checkLogEnd, LogEndFile, readLogEnd } from "./log-end.ts";
 import {
   decodeSegmentHeader,
   parseSegmentName,
@@ -14,10 +14,10 @@ import {
   segmentName,
 } from "./segment-format.ts";
 import type { LogPosition, SegmentHeader } from "./segment-format.ts";
-import { corruption, readSegmentTail } from "./segment-tail.ts";
+import { segmentCorruptionError, readSegmentTail } from "./segment-tail.ts";
 import type { SegmentTail } from "./segment-tail.ts";
 import { SegmentWriter } from "./segment-writer.ts";
-import type { WriterOptions } from "./segment-writer.ts";
+import type { SegmentWriterOptions } from "./segment-writer.ts";
 
 /** The torn end that was cut when the log was opened. */
 export interface TornTail {
@@ -32,7 +32,7 @@ export interface OpenedSegments {
   readonly firstIndexes: readonly number[];
   readonly position: LogPosition;
   readonly writer: SegmentWriter;
-  readonly end: LogEnd;
+  readonly end: LogEndFile;
   readonly tornTail: TornTail | undefined;
 }
 
@@ -41,7 +41,7 @@ export interface OpenSegmentsOptions {
   /** Makes the salt of a new segment. */
   readonly salt: () => Buffer;
   readonly bodyBytesMax: number;
-  readonly writer: WriterOptions;
+  readonly writer: SegmentWriterOptions;
 }
 
 export const positionOfNewLog: LogPosition = { index: 0, chain: 0, time: 0, epoch: epoch(0) };
@@ -53,14 +53,14 @@ export async function openSegments(
 ): Promise<OpenedSegments> {
   const { directory, bodyBytesMax } = options;
   await disk.makeDirectory(directory);
-  const newest = await findNewest(disk, directory, bodyBytesMax);
+  const newest = await findNewestSegment(disk, directory, bodyBytesMax);
   checkLogEnd(await readLogEnd(disk, directory), {
     directory,
     file: newest?.path ?? directory,
     index: newest?.tail.position.index ?? 0,
     hasEnd: newest?.tail.header.hasEnd ?? false,
   });
-  const end = await LogEnd.open(disk, directory);
+  const end = await LogEndFile.open(disk, directory);
   try {
     if (newest === undefined) return await begin(disk, options, end);
     return await resume(disk, { ...options, ...newest, end });
@@ -80,7 +80,7 @@ interface NewestSegment {
  * Finds the newest segment with a complete header and deletes any later ones. Returns undefined if
  * none exists.
  */
-export async function findNewest(
+export async function findNewestSegment(
   disk: Disk,
   directory: string,
   bodyBytesMax: number,
@@ -90,11 +90,11 @@ export async function findNewest(
     const firstIndex = firstIndexes.at(-1);
     if (firstIndex === undefined) return undefined;
     const path = `${directory}/${segmentName(firstIndex)}`;
-    const tail = await readTail(disk, { path, firstIndex, bodyBytesMax });
+    const tail = await readTailOfSegmentFile(disk, { path, firstIndex, bodyBytesMax });
     if (tail !== undefined) return { path, firstIndexes, tail };
     // The process died while it began this segment; nothing was ever written to it.
     if (firstIndexes.length === 1 && firstIndex !== 1) {
-      throw corruption(path, 0, "the only segment has no header");
+      throw segmentCorruptionError(path, 0, "the only segment has no header");
     }
     await disk.remove(path);
     await disk.syncDirectory(directory);
@@ -105,7 +105,7 @@ export async function findNewest(
 async function begin(
   disk: Disk,
   { directory, salt, writer: options }: OpenSegmentsOptions,
-  end: LogEnd,
+  end: LogEndFile,
 ): Promise<OpenedSegments> {
   const header = { salt: salt(), before: positionOfNewLog, hasEnd: end.isKept };
   const place = { directory, path: `${directory}/${segmentName(1)}`, header };
@@ -141,12 +141,12 @@ export async function readSegmentHeader(
 ): Promise<SegmentHeader | undefined> {
   const buffer = Buffer.alloc(segmentHeaderBytes);
   const bytes = buffer.subarray(0, await file.read(buffer, 0));
-  if (bytes.length < segmentHeaderBytes || isBlank(bytes, 0, bytes.length)) return undefined;
+  if (bytes.length < segmentHeaderBytes || isAllZeros(bytes, 0, bytes.length)) return undefined;
   const header = decodeSegmentHeader(bytes);
-  if (typeof header === "string") throw corruption(file.path, 0, header);
+  if (typeof header === "string") throw segmentCorruptionError(file.path, 0, header);
   if (header.before.index + 1 !== firstIndex) {
     const problem = `the header says it begins with record ${header.before.index + 1}`;
-    throw corruption(file.path, 0, problem);
+    throw segmentCorruptionError(file.path, 0, problem);
   }
   return header;
 }
@@ -154,11 +154,11 @@ export async function readSegmentHeader(
 type HeadedTail = SegmentTail & { readonly header: SegmentHeader };
 
 /** Reads the end of a segment; undefined when its header was never finished. */
-export async function readTail(
+export async function readTailOfSegmentFile(
   disk: Disk,
   segment: { path: string; firstIndex: number; bodyBytesMax: number },
 ): Promise<HeadedTail | undefined> {
-  return readFrom(disk, segment.path, async (file) => {
+  return withReadOnlyFile(disk, segment.path, async (file) => {
     const size = await file.size();
     // A full disk may have left a partial header. No record is written before the header is
     // durable.
@@ -166,7 +166,7 @@ export async function readTail(
     const header = await readSegmentHeader(file, segment.firstIndex);
     if (header === undefined) {
       if (size === segmentHeaderBytes) return undefined;
-      throw corruption(segment.path, 0, "zeros instead of a header");
+      throw segmentCorruptionError(segment.path, 0, "zeros instead of a header");
     }
     return { header, ...(await readSegmentTail(file, header, segment)) };
   });
@@ -174,7 +174,7 @@ export async function readTail(
 
 async function resume(
   disk: Disk,
-  found: OpenSegmentsOptions & NewestSegment & { readonly end: LogEnd },
+  found: OpenSegmentsOptions & NewestSegment & { readonly end: LogEndFile },
 ): Promise<OpenedSegments> {
   const { path, firstIndexes, tail, end } = found;
   const { offset, header, position, tornBytes: bytesCut } = tail;

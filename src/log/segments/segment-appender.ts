@@ -21,8 +21,13 @@ import type { Disk } from "../../ports/disk.ts";
 import type { Random } from "../../ports/random.ts";
 import type { LogAppend } from "../log.ts";
 import { chunksByteLength, encodeRecordHeader, recordHeaderBytes } from "../record.ts";
-import type { LogEnd } from "./log-end.ts";
-import { encodeMark, markBytes, segmentHeaderBytes, segmentName } from "./segment-format.ts";
+import type { LogEndFile } from "./log-end.ts";
+import {
+  encodeWriteMark,
+  writeMarkBytes,
+  segmentHeaderBytes,
+  segmentName,
+} from "./segment-format.ts";
 import type { LogPosition } from "./segment-format.ts";
 import type { ScanStart } from "./segment-scanner.ts";
 import { SegmentWriter } from "./segment-writer.ts";
@@ -74,7 +79,7 @@ export class SegmentAppender {
   readonly #directory: string;
   readonly #settings: SegmentLogSettings;
   readonly #events: AppenderEvents;
-  readonly #end: LogEnd;
+  readonly #end: LogEndFile;
   #writer: SegmentWriter;
   #tip: LogPosition;
   #head: LogPosition;
@@ -91,7 +96,7 @@ export class SegmentAppender {
   #recovering: Promise<void> | undefined;
   #closing: Promise<void> | undefined;
   /** Whether records have been written since opening, so that close() must add a final mark. */
-  #isOpenEnded = false;
+  #needsClosingMark = false;
 
   constructor(
     components: SegmentLogComponents,
@@ -101,7 +106,7 @@ export class SegmentAppender {
       readonly writer: SegmentWriter;
       readonly position: LogPosition;
       /** Writes the end of the log to its own file. */
-      readonly end: LogEnd;
+      readonly end: LogEndFile;
       readonly events: AppenderEvents;
     },
   ) {
@@ -227,7 +232,7 @@ export class SegmentAppender {
   async #writeBatch(batch: readonly PendingAppend[]): Promise<void> {
     const last = batch.at(-1);
     assert(last !== undefined, "A batch is not empty");
-    let byteLength = markBytes;
+    let byteLength = writeMarkBytes;
     for (const pending of batch) byteLength += pending.byteLength;
     const end = this.#writer.offset + byteLength;
     const isEmpty = this.#writer.offset === segmentHeaderBytes;
@@ -238,7 +243,7 @@ export class SegmentAppender {
     const startMs = this.#components.clock.monotonic();
     await this.#writer.write(chunks, byteLength);
     this.#head = last.after;
-    this.#isOpenEnded = true;
+    this.#needsClosingMark = true;
     this.#events.written({ offset, index: before.index, chain: before.chain });
     if (this.#isPeriodic) this.#planFlush();
     else this.#noteSynced(this.#writer, startMs);
@@ -251,7 +256,7 @@ export class SegmentAppender {
       byteLength,
       chain: this.#head.chain,
     };
-    return encodeMark({ offset: this.#writer.offset, mark }, this.#writer.header.salt);
+    return encodeWriteMark({ offset: this.#writer.offset, mark }, this.#writer.header.salt);
   }
 
   async #roll(): Promise<void> {
@@ -314,15 +319,15 @@ export class SegmentAppender {
     await writer.sync();
     // A new segment may have begun meanwhile, and this offset means nothing there.
     if (writer === this.#writer) this.#synced = synced;
-    this.#tellSynced(startMs);
+    this.#reportSynced(startMs);
   }
 
   #noteSynced(writer: SegmentWriter, startMs: number): void {
     this.#synced = { position: this.#head, offset: writer.offset };
-    this.#tellSynced(startMs);
+    this.#reportSynced(startMs);
   }
 
-  #tellSynced(startMs: number): void {
+  #reportSynced(startMs: number): void {
     const durationMs = this.#components.clock.monotonic() - startMs;
     this.#end.reached(this.#synced.position.index);
     this.#events.synced(durationMs);
@@ -396,10 +401,10 @@ export class SegmentAppender {
 
   /** Makes everything durable and ends the log with a mark that records this. */
   async #finish(): Promise<void> {
-    if (!this.#isOpenEnded) return;
+    if (!this.#needsClosingMark) return;
     if (this.#isPeriodic) await this.#sync();
     try {
-      await this.#writer.write([this.#markFor(markBytes)], markBytes);
+      await this.#writer.write([this.#markFor(writeMarkBytes)], writeMarkBytes);
       if (this.#isPeriodic) await this.#writer.sync();
     } catch {
       // The mark is an additional protection; all records are durable without it.

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { epoch } from "../../base/ids.ts";
 import {
-  decodeMark,
+  decodeWriteMark,
   decodeSegmentHeader,
-  encodeMark,
+  encodeWriteMark,
   encodeSegmentHeader,
-  findMark,
-  markBytes,
+  findWriteMark,
+  writeMarkBytes,
   parseSegmentName,
   segmentName,
 } from "./segment-format.ts";
@@ -43,30 +43,33 @@ test("decodeSegmentHeader() finds every flipped bit", () => {
   }
 });
 
-test("decodeMark() accepts a mark only at its own offset and with its own salt", () => {
-  const bytes = encodeMark({ offset: 4096, mark }, salt);
+test("decodeWriteMark() accepts a mark only at its own offset and with its own salt", () => {
+  const bytes = encodeWriteMark({ offset: 4096, mark }, salt);
   assert.equal(bytes.subarray(4).toString("hex").slice(0, 8), "ffffffff");
-  assert.deepEqual(decodeMark(bytes, 0, { offset: 4096, salt }), mark);
-  assert.equal(decodeMark(bytes, 0, { offset: 4097, salt }), undefined);
-  assert.equal(decodeMark(bytes, 0, { offset: 4096, salt: Buffer.alloc(8) }), undefined);
-  assert.equal(decodeMark(bytes.subarray(0, markBytes - 1), 0, { offset: 4096, salt }), undefined);
+  assert.deepEqual(decodeWriteMark(bytes, 0, { offset: 4096, salt }), mark);
+  assert.equal(decodeWriteMark(bytes, 0, { offset: 4097, salt }), undefined);
+  assert.equal(decodeWriteMark(bytes, 0, { offset: 4096, salt: Buffer.alloc(8) }), undefined);
+  assert.equal(
+    decodeWriteMark(bytes.subarray(0, writeMarkBytes - 1), 0, { offset: 4096, salt }),
+    undefined,
+  );
 });
 
-test("decodeMark() finds every flipped bit", () => {
-  const bytes = encodeMark({ offset: 4096, mark }, salt);
+test("decodeWriteMark() finds every flipped bit", () => {
+  const bytes = encodeWriteMark({ offset: 4096, mark }, salt);
   for (let bit = 0; bit < bytes.length * 8; bit++) {
     const flipped = Buffer.from(bytes);
     flipped.writeUInt8(flipped.readUInt8(bit >> 3) ^ (1 << (bit & 7)), bit >> 3);
-    assert.equal(decodeMark(flipped, 0, { offset: 4096, salt }), undefined, `bit ${bit}`);
+    assert.equal(decodeWriteMark(flipped, 0, { offset: 4096, salt }), undefined, `bit ${bit}`);
   }
 });
 
-test("findMark() finds marks among bytes that resemble them", () => {
+test("findWriteMark() finds marks among bytes that resemble them", () => {
   const noise = Buffer.alloc(50, 0xff);
-  const copied = encodeMark({ offset: 77, mark }, salt);
-  const real = encodeMark({ offset: 1000 + noise.length + markBytes, mark }, salt);
+  const copied = encodeWriteMark({ offset: 77, mark }, salt);
+  const real = encodeWriteMark({ offset: 1000 + noise.length + writeMarkBytes, mark }, salt);
   const bytes = Buffer.concat([noise, copied, real, noise]);
-  const found = findMark(bytes, 0, { start: 1000, salt });
+  const found = findWriteMark(bytes, 0, { start: 1000, salt });
   assert.deepEqual(found, { offset: 1082, mark });
-  assert.equal(findMark(bytes, 83, { start: 1000, salt }), undefined);
+  assert.equal(findWriteMark(bytes, 83, { start: 1000, salt }), undefined);
 });

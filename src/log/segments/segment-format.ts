@@ -35,7 +35,7 @@ import { epoch } from "../../base/ids.ts";
 import { readU64, writeU64 } from "../record.ts";
 
 export const segmentHeaderBytes = 64;
-export const markBytes = 32;
+export const writeMarkBytes = 32;
 const formatVersion = 1;
 const magic = Buffer.from("CRNSLOG1", "latin1");
 const markTag = Buffer.from([0xff, 0xff, 0xff, 0xff]);
@@ -66,7 +66,7 @@ export interface WriteMark {
 }
 
 /** A write mark and its file offset. */
-export interface PlacedMark {
+export interface WriteMarkAtOffset {
   readonly offset: number;
   readonly mark: WriteMark;
 }
@@ -136,8 +136,8 @@ export function decodeSegmentHeader(bytes: Buffer): SegmentHeader | string {
 }
 
 /** Creates the mark for `offset` of the segment with this salt. */
-export function encodeMark({ offset, mark }: PlacedMark, salt: Buffer): Buffer {
-  const bytes = Buffer.allocUnsafe(markBytes);
+export function encodeWriteMark({ offset, mark }: WriteMarkAtOffset, salt: Buffer): Buffer {
+  const bytes = Buffer.allocUnsafe(writeMarkBytes);
   markTag.copy(bytes, 4);
   writeU64(bytes, mark.durableIndex, 8);
   writeU64(bytes, mark.firstIndex, 16);
@@ -151,15 +151,16 @@ export function encodeMark({ offset, mark }: PlacedMark, salt: Buffer): Buffer {
  * Decodes the mark at `bytes[at]`, whose file offset is `place.offset`. Returns undefined if it is
  * invalid.
  */
-export function decodeMark(
+export function decodeWriteMark(
   bytes: Buffer,
   at: number,
   place: { readonly offset: number; readonly salt: Buffer },
 ): WriteMark | undefined {
-  if (at + markBytes > bytes.length) return undefined;
-  // Do the cheap checks first, because findMark() calls this for every ff ff ff ff in the data.
+  if (at + writeMarkBytes > bytes.length) return undefined;
+  // Do the cheap checks first, because findWriteMark() calls this for every ff ff ff ff in the
+  // data.
   if (bytes[at + 15] !== 0 || bytes.readUInt32LE(at + 4) !== 0xffffffff) return undefined;
-  const view = bytes.subarray(at, at + markBytes);
+  const view = bytes.subarray(at, at + writeMarkBytes);
   if (view.readUInt32LE(0) !== markCrc(view, place)) return undefined;
   return {
     durableIndex: readU64(view, 8),
@@ -170,15 +171,15 @@ export function decodeMark(
 }
 
 /** Finds the first mark at or after `bytes[at]`. `place.start` is the file offset of `bytes`. */
-export function findMark(
+export function findWriteMark(
   bytes: Buffer,
   at: number,
   place: { readonly start: number; readonly salt: Buffer },
-): PlacedMark | undefined {
+): WriteMarkAtOffset | undefined {
   let tagAt = bytes.indexOf(markTag, at + 4);
   while (tagAt >= 0) {
     const offset = place.start + tagAt - 4;
-    const mark = decodeMark(bytes, tagAt - 4, { offset, salt: place.salt });
+    const mark = decodeWriteMark(bytes, tagAt - 4, { offset, salt: place.salt });
     if (mark !== undefined) return { offset, mark };
     tagAt = bytes.indexOf(markTag, tagAt + 1);
   }

@@ -14,7 +14,7 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { Epoch, LogIndex } from "../../base/ids.ts";
 import type { Disk } from "../../ports/disk.ts";
-import { readFrom } from "../../ports/whole-file.ts";
+import { withReadOnlyFile } from "../../ports/whole-file.ts";
 import type { Log, LogAppend, LogRecord, LogStats } from "../log.ts";
 import { openSegments } from "./open-segments.ts";
 import type { OpenedSegments, TornTail } from "./open-segments.ts";
@@ -24,7 +24,7 @@ import { segmentName } from "./segment-format.ts";
 import { readSegment } from "./segment-reader.ts";
 import type { SegmentFile } from "./segment-reader.ts";
 import type { ScannedWrite } from "./segment-scanner.ts";
-import { corruption } from "./segment-tail.ts";
+import { segmentCorruptionError } from "./segment-tail.ts";
 import { SparseIndex } from "./sparse-index.ts";
 
 /** The limit on sparse index entries. Beyond it, the indexes of the oldest segments are dropped. */
@@ -203,7 +203,7 @@ export class SegmentLog implements Log {
           if (record.index > until) return;
           if (record.index === next?.firstIndex) {
             const problem = `record ${record.index} is in two segments`;
-            throw corruption(must(segment).path, offset, problem);
+            throw segmentCorruptionError(must(segment).path, offset, problem);
           }
           yield record;
           index = record.index + 1;
@@ -262,7 +262,7 @@ export class SegmentLog implements Log {
   async #bytesOf(segment: SegmentFile): Promise<number> {
     const known = this.#completeBytes.get(segment.firstIndex);
     if (known !== undefined) return known;
-    const size = readFrom(this.#disk, segment.path, (file) => file.size());
+    const size = withReadOnlyFile(this.#disk, segment.path, (file) => file.size());
     const bytes = await size.catch((error: unknown) => {
       throw toCronosError(error);
     });

@@ -1,16 +1,16 @@
 /**
  * Reads durable records from one segment. They cannot be torn, so every failed check is corruption.
  */
-import { systemCode } from "../../base/any-realm.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { readSegmentHeader } from "./open-segments.ts";
 import { segmentHeaderBytes } from "./segment-format.ts";
 import type { SegmentHeader } from "./segment-format.ts";
-import { findMarkFor } from "./segment-search.ts";
+import { findWriteMarkBeforeIndex } from "./segment-search.ts";
 import { SegmentScanner } from "./segment-scanner.ts";
 import type { ScannedWrite, ScanStart } from "./segment-scanner.ts";
-import { corruption } from "./segment-tail.ts";
+import { segmentCorruptionError } from "./segment-tail.ts";
 import type { SparseIndex } from "./sparse-index.ts";
 
 /** A segment's path, first record index and in-memory seek index. */
@@ -42,9 +42,9 @@ export async function* readSegment(
   const file = await openForReading(disk, segment.path);
   try {
     const header = await readSegmentHeader(file, segment.firstIndex);
-    if (header === undefined) throw corruption(segment.path, 0, "there is no header");
+    if (header === undefined) throw segmentCorruptionError(segment.path, 0, "there is no header");
     if (read.chainBefore !== undefined && read.chainBefore !== header.before.chain) {
-      throw corruption(segment.path, 0, "it does not follow the previous segment");
+      throw segmentCorruptionError(segment.path, 0, "it does not follow the previous segment");
     }
     const { salt } = header;
     const start = await seek(file, { segment, header, read });
@@ -54,9 +54,10 @@ export async function* readSegment(
       const step = await scanner.next();
       if (step.kind === "end") {
         const problem = `record ${scanner.index + 1} is missing`;
-        throw corruption(segment.path, step.offset, problem);
+        throw segmentCorruptionError(segment.path, step.offset, problem);
       }
-      if (step.kind === "fault") throw corruption(segment.path, step.offset, step.problem);
+      if (step.kind === "fault")
+        throw segmentCorruptionError(segment.path, step.offset, step.problem);
       segment.sparseIndex.note({ offset: step.offset, ...before });
       const { index, chain } = scanner;
       segment.sparseIndex.reached = { offset: step.end, index, chain };
@@ -85,7 +86,7 @@ async function seek(
     index: before.index,
     chain: before.chain,
   };
-  const found = await findMarkFor(file, {
+  const found = await findWriteMarkBeforeIndex(file, {
     salt,
     index: at.read.from,
     low: nearest.offset,
@@ -101,7 +102,7 @@ async function openForReading(disk: Disk, path: string): Promise<DiskFile> {
   try {
     return await disk.open(path, { mode: "read" });
   } catch (error) {
-    if (systemCode(error) !== "ENOENT") throw error;
+    if (systemErrorCode(error) !== "ENOENT") throw error;
     throw new CronosError("OUT_OF_RANGE", `Log file ${path} cannot be read: it was trimmed`, {
       cause: error,
     });

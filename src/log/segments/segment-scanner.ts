@@ -5,9 +5,9 @@
  * Record bodies stay valid, because the read buffers are never reused.
  */
 import type { DiskFile } from "../../ports/disk.ts";
-import { chainProblem, decodeRecord, isBlank } from "../record.ts";
+import { chainProblem, decodeRecord, isAllZeros } from "../record.ts";
 import type { DecodedRecord } from "../record.ts";
-import { decodeMark, markBytes } from "./segment-format.ts";
+import { decodeWriteMark, writeMarkBytes } from "./segment-format.ts";
 import type { LogPosition, WriteMark } from "./segment-format.ts";
 
 /** A whole, verified write. */
@@ -93,13 +93,13 @@ export class SegmentScanner {
   /** Reads the next write. The scanner does not advance past an end or a fault. */
   async next(): Promise<ScanStep> {
     const offset = this.#offset;
-    const available = await this.#load(markBytes);
+    const available = await this.#load(writeMarkBytes);
     const at = offset - this.#bufferOffset;
-    const mark = decodeMark(this.#buffer, at, { offset, salt: this.#options.salt });
+    const mark = decodeWriteMark(this.#buffer, at, { offset, salt: this.#options.salt });
     if (mark === undefined) {
-      const end = at + Math.min(markBytes, available);
-      if (isBlank(this.#buffer, at, end)) return { kind: "end", offset };
-      return this.#fault(offset, markBytes, "there is no valid write marker");
+      const end = at + Math.min(writeMarkBytes, available);
+      if (isAllZeros(this.#buffer, at, end)) return { kind: "end", offset };
+      return this.#fault(offset, writeMarkBytes, "there is no valid write marker");
     }
     if (mark.firstIndex !== this.#index + 1 || mark.chain !== this.#chain) {
       const problem = `a write from record ${mark.firstIndex} on follows record ${this.#index}`;
@@ -116,7 +116,7 @@ export class SegmentScanner {
     const bytes = this.#buffer.subarray(start, start + mark.byteLength);
     const records: DecodedRecord[] = [];
     let previous = { index: this.#index, crc: this.#chain };
-    let at = markBytes;
+    let at = writeMarkBytes;
     while (at < bytes.length) {
       const decoded = decodeRecord(bytes, at, this.#options.bodyBytesMax);
       const problem =

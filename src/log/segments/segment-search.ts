@@ -4,8 +4,8 @@
  * mark can be recognized anywhere.
  */
 import type { DiskFile } from "../../ports/disk.ts";
-import { findMark, markBytes, segmentHeaderBytes } from "./segment-format.ts";
-import type { PlacedMark } from "./segment-format.ts";
+import { findWriteMark, writeMarkBytes, segmentHeaderBytes } from "./segment-format.ts";
+import type { WriteMarkAtOffset } from "./segment-format.ts";
 
 /**
  * The read size for searching backward from the end of a segment, through its preallocated space.
@@ -17,9 +17,9 @@ const probeWindowBytes = 256 * 1024;
 /** The marks at the end of a segment, before verification. */
 export interface TailMarks {
   /** The last mark of the file. */
-  readonly last: PlacedMark;
+  readonly last: WriteMarkAtOffset;
   /** The earliest mark of the window in which the search ended. */
-  readonly from: PlacedMark;
+  readonly from: WriteMarkAtOffset;
 }
 
 /**
@@ -31,13 +31,13 @@ export async function findTailMarks(
   file: DiskFile,
   size: number,
   salt: Buffer,
-): Promise<TailMarks | { readonly last: PlacedMark | undefined; readonly from: undefined }> {
-  let last: PlacedMark | undefined;
+): Promise<TailMarks | { readonly last: WriteMarkAtOffset | undefined; readonly from: undefined }> {
+  let last: WriteMarkAtOffset | undefined;
   let end = size;
   while (end > segmentHeaderBytes) {
     const start = Math.max(segmentHeaderBytes, end - tailWindowBytes);
     // The overlap finds marks that lie across two windows.
-    const window = await readWindow(file, start, Math.min(size, end + markBytes - 1));
+    const window = await readWindow(file, start, Math.min(size, end + writeMarkBytes - 1));
     const marks = marksIn(window, { start, salt });
     last ??= marks.at(-1);
     const from = marks[0];
@@ -53,7 +53,7 @@ export async function findTailMarks(
  * Binary-searches between the offsets `low` and `high` for a mark at most about `distanceMax` bytes
  * before record `index`. Returns undefined if the scan should simply start at `low`.
  */
-export async function findMarkFor(
+export async function findWriteMarkBeforeIndex(
   file: DiskFile,
   search: {
     readonly salt: Buffer;
@@ -62,12 +62,12 @@ export async function findMarkFor(
     readonly high: number;
     readonly distanceMax: number;
   },
-): Promise<PlacedMark | undefined> {
+): Promise<WriteMarkAtOffset | undefined> {
   let { low, high } = search;
-  let found: PlacedMark | undefined;
+  let found: WriteMarkAtOffset | undefined;
   while (high - low > Math.max(search.distanceMax, probeWindowBytes)) {
     const middle = Math.floor((low + high) / 2);
-    const probe = await firstMarkFrom(file, { start: middle, end: high, salt: search.salt });
+    const probe = await findFirstWriteMark(file, { start: middle, end: high, salt: search.salt });
     if (probe === undefined || probe.mark.firstIndex > search.index) {
       high = middle;
     } else {
@@ -79,27 +79,27 @@ export async function findMarkFor(
 }
 
 /** Finds the first mark that begins at or after `start` and before `end`. */
-export async function firstMarkFrom(
+export async function findFirstWriteMark(
   file: DiskFile,
   range: { readonly start: number; readonly end: number; readonly salt: Buffer },
-): Promise<PlacedMark | undefined> {
+): Promise<WriteMarkAtOffset | undefined> {
   for (let start = range.start; start < range.end; start += probeWindowBytes) {
-    const windowEnd = Math.min(range.end, start + probeWindowBytes) + markBytes - 1;
+    const windowEnd = Math.min(range.end, start + probeWindowBytes) + writeMarkBytes - 1;
     const window = await readWindow(file, start, windowEnd);
-    const mark = findMark(window, 0, { start, salt: range.salt });
+    const mark = findWriteMark(window, 0, { start, salt: range.salt });
     if (mark !== undefined) return mark;
   }
   return undefined;
 }
 
-function marksIn(window: Buffer, place: { start: number; salt: Buffer }): PlacedMark[] {
-  const marks: PlacedMark[] = [];
+function marksIn(window: Buffer, place: { start: number; salt: Buffer }): WriteMarkAtOffset[] {
+  const marks: WriteMarkAtOffset[] = [];
   let at = 0;
   for (;;) {
-    const mark = findMark(window, at, place);
+    const mark = findWriteMark(window, at, place);
     if (mark === undefined) return marks;
     marks.push(mark);
-    at = mark.offset - place.start + markBytes;
+    at = mark.offset - place.start + writeMarkBytes;
   }
 }
 

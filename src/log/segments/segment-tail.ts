@@ -19,9 +19,9 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import type { DiskFile } from "../../ports/disk.ts";
-import { isBlank } from "../record.ts";
+import { isAllZeros } from "../record.ts";
 import { segmentHeaderBytes } from "./segment-format.ts";
-import type { LogPosition, PlacedMark, SegmentHeader } from "./segment-format.ts";
+import type { LogPosition, WriteMarkAtOffset, SegmentHeader } from "./segment-format.ts";
 import { findTailMarks } from "./segment-search.ts";
 import { positionAfter, SegmentScanner } from "./segment-scanner.ts";
 import type { ScanFault, ScanStart } from "./segment-scanner.ts";
@@ -86,7 +86,7 @@ export async function readSegmentTail(
     const offset = step.kind === "end" ? step.offset : step.writeOffset;
     refuseDurableLoss(file.path, { offset, index: scanner.index, last, step });
     if (step.kind === "fault" && !(await isTornWrite(file, step, size))) {
-      throw corruption(file.path, step.offset, step.problem);
+      throw segmentCorruptionError(file.path, step.offset, step.problem);
     }
     const tornBytes = (await writtenEnd(file, offset, size)) - offset;
     const isTorn = step.kind === "fault" || tornBytes > 0;
@@ -96,7 +96,7 @@ export async function readSegmentTail(
 }
 
 /** Returns the error for bytes of a log file that fail a check. */
-export function corruption(path: string, offset: number, problem: string): CronosError {
+export function segmentCorruptionError(path: string, offset: number, problem: string): CronosError {
   return new CronosError(
     "CORRUPTION",
     `Log file ${path} is corrupt at offset ${offset}: ${problem}`,
@@ -109,7 +109,7 @@ function refuseDurableLoss(
   found: {
     readonly offset: number;
     readonly index: number;
-    readonly last: PlacedMark | undefined;
+    readonly last: WriteMarkAtOffset | undefined;
     readonly step: { readonly offset: number; readonly problem?: string };
   },
 ): void {
@@ -117,7 +117,11 @@ function refuseDurableLoss(
   if (last === undefined || last.offset < found.offset) return;
   if (last.mark.durableIndex <= found.index) return;
   const evidence = `record ${last.mark.durableIndex} was durable (mark at offset ${last.offset})`;
-  throw corruption(path, step.offset, `${step.problem ?? "zeros instead of a write"}, ${evidence}`);
+  throw segmentCorruptionError(
+    path,
+    step.offset,
+    `${step.problem ?? "zeros instead of a write"}, ${evidence}`,
+  );
 }
 
 /** Returns whether a sector of the unreadable part was never written. */
@@ -128,7 +132,7 @@ async function isTornWrite(file: DiskFile, fault: ScanFault, size: number): Prom
   for (let at = 0; at < count;) {
     const sectorEnd = at + sectorBytes - ((fault.offset + at) % sectorBytes);
     const end = Math.min(count, sectorEnd);
-    if (isBlank(bytes, at, end)) return true;
+    if (isAllZeros(bytes, at, end)) return true;
     at = end;
   }
   return false;

@@ -17,9 +17,9 @@ import { encodeSegmentHeader, segmentHeaderBytes } from "./segment-format.ts";
 import type { SegmentHeader } from "./segment-format.ts";
 import { SegmentScanner } from "./segment-scanner.ts";
 import type { ScanStart } from "./segment-scanner.ts";
-import { corruption } from "./segment-tail.ts";
+import { segmentCorruptionError } from "./segment-tail.ts";
 
-export interface WriterOptions {
+export interface SegmentWriterOptions {
   /** Each write is durable when it resolves. */
   readonly durableWrites: boolean;
   /** Space is allocated up to this size of the file. */
@@ -30,7 +30,7 @@ export interface WriterOptions {
 const firstStepBytes = 256 * 1024;
 const stepBytesMax = 8 * 1024 * 1024;
 /** The maximum fraction of the free disk space that is preallocated. */
-const roomPartOfFree = 1 / 16;
+const preallocatedFractionMax = 1 / 16;
 /** The number of bytes that cut() writes to check that the disk has space again. */
 const probeBytes = 64 * 1024;
 /**
@@ -49,7 +49,7 @@ export class SegmentWriter {
   readonly path: string;
   readonly header: SegmentHeader;
   readonly #disk: Disk;
-  readonly options: WriterOptions;
+  readonly options: SegmentWriterOptions;
   #file: DiskFile;
   #offset: number;
   #allocatedEnd: number;
@@ -63,7 +63,7 @@ export class SegmentWriter {
   private constructor(
     disk: Disk,
     place: { file: DiskFile; header: SegmentHeader; offset: number; size: number },
-    options: WriterOptions,
+    options: SegmentWriterOptions,
   ) {
     this.#disk = disk;
     this.#file = place.file;
@@ -78,7 +78,7 @@ export class SegmentWriter {
   static async create(
     disk: Disk,
     place: { directory: string; path: string; header: SegmentHeader },
-    options: WriterOptions,
+    options: SegmentWriterOptions,
   ): Promise<SegmentWriter> {
     const { directory, path, header } = place;
     const file = await open(disk, path, options);
@@ -103,7 +103,7 @@ export class SegmentWriter {
   static async resume(
     disk: Disk,
     place: { path: string; header: SegmentHeader; offset: number; size: number },
-    options: WriterOptions,
+    options: SegmentWriterOptions,
   ): Promise<SegmentWriter> {
     const file = await open(disk, place.path, options);
     return new SegmentWriter(disk, { ...place, file }, options);
@@ -127,7 +127,7 @@ export class SegmentWriter {
     this.#offset = end;
     this.#writeBytes += (byteLength - this.#writeBytes) / 4;
     this.#allocatedEnd = Math.max(this.#allocatedEnd, end);
-    this.#makeRoom();
+    this.#preallocate();
   }
 
   async sync(): Promise<void> {
@@ -165,7 +165,7 @@ export class SegmentWriter {
       const step = await scanner.next();
       if (step.kind !== "write") {
         const problem = step.kind === "fault" ? step.problem : "a write is missing";
-        throw corruption(this.path, step.offset, `after a failed sync ${problem}`);
+        throw segmentCorruptionError(this.path, step.offset, `after a failed sync ${problem}`);
       }
       const bytes = Buffer.allocUnsafe(step.end - at);
       await this.#file.read(bytes, at);
@@ -189,7 +189,7 @@ export class SegmentWriter {
   }
 
   /** Allocates space in the background when less than half a step is left. */
-  #makeRoom(): void {
+  #preallocate(): void {
     if (this.#step !== undefined || this.#stepFailed) return;
     if (this.#allocatedEnd - this.#offset >= this.#stepBytes / 2) return;
     const start = this.#allocatedEnd;
@@ -208,7 +208,7 @@ export class SegmentWriter {
   async #writeZeros(start: number, wanted: number): Promise<void> {
     try {
       const free = await this.#disk.freeBytes(this.path);
-      const end = Math.min(wanted, this.#offset + Math.floor(free * roomPartOfFree));
+      const end = Math.min(wanted, this.#offset + Math.floor(free * preallocatedFractionMax));
       if (end <= start) return;
       for (let at = start; at < end;) {
         const hint = this.#hint();
@@ -227,6 +227,6 @@ export class SegmentWriter {
   }
 }
 
-async function open(disk: Disk, path: string, options: WriterOptions): Promise<DiskFile> {
+async function open(disk: Disk, path: string, options: SegmentWriterOptions): Promise<DiskFile> {
   return disk.open(path, { mode: "write", durableWrites: options.durableWrites });
 }

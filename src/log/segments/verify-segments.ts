@@ -8,14 +8,14 @@
 import { isCronosError } from "../../base/errors.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 import type { LogRecord } from "../log.ts";
-import { namedSegments } from "./log-directory.ts";
+import { listSegmentFiles } from "./log-directory.ts";
 import { readSegmentHeader } from "./open-segments.ts";
 import { bodyBytesMax } from "./segment-appender.ts";
 import { segmentHeaderBytes } from "./segment-format.ts";
 import type { SegmentHeader } from "./segment-format.ts";
 import { SegmentScanner } from "./segment-scanner.ts";
 import type { ScanEnd, ScanFault, ScanStart } from "./segment-scanner.ts";
-import { firstMarkFrom } from "./segment-search.ts";
+import { findFirstWriteMark } from "./segment-search.ts";
 import { readSegmentTail } from "./segment-tail.ts";
 
 export interface LogProblem {
@@ -52,7 +52,7 @@ export async function* verifySegments(
   directory: string,
   options: VerifyOptions = {},
 ): AsyncGenerator<SegmentReport, void> {
-  const segments = await namedSegments(disk, directory);
+  const segments = await listSegmentFiles(disk, directory);
   let before: Ending | undefined;
   for (const [at, { firstIndex, path }] of segments.entries()) {
     const file = await disk.open(path, { mode: "read" });
@@ -163,7 +163,7 @@ class SegmentVerification {
       const scanner = new SegmentScanner(this.#file, { salt, bodyBytesMax, start });
       const stop = await this.#scanWrites(scanner);
       const range = { start: stop.offset + 1, end: bytes, salt };
-      const next = await firstMarkFrom(this.#file, range);
+      const next = await findFirstWriteMark(this.#file, range);
       const isEnd = this.#isLast
         ? await this.#isTail(header, start, stop)
         : stop.kind === "end" && next === undefined;

@@ -1,51 +1,61 @@
 /** Compiles assignments and declarations of local variables. */
 import type * as ast from "luaparse";
-import { assignerAt } from "../runtime/operators.ts";
-import type { Cell } from "../runtime/values.ts";
-import { nothing, storeAll } from "./control.ts";
-import type { Execute, Store } from "./control.ts";
-import { compileKey, compileList, compileValue, constant, libraryValue } from "./expressions.ts";
-import type { Evaluate, Local, Scope } from "./scope.ts";
+import { createFieldAssigner } from "../runtime/operators.ts";
+import type { UpvalueCell } from "../runtime/values.ts";
+import { noopStatement, assignVariables } from "./control.ts";
+import type { CompiledStatement, VariableSetter } from "./control.ts";
+import {
+  compileKey,
+  compileList,
+  compileValue,
+  constantExpression,
+  resolveConstantValue,
+} from "./expressions.ts";
+import type { CompiledExpression, LocalVariable, Scope } from "./scope.ts";
 
 type Assignment = Pick<ast.AssignmentStatement, "variables" | "init">;
 
 interface FieldTarget {
-  readonly base: Evaluate;
-  readonly key: Evaluate;
-  readonly assign: ReturnType<typeof assignerAt>;
+  readonly base: CompiledExpression;
+  readonly key: CompiledExpression;
+  readonly assign: ReturnType<typeof createFieldAssigner>;
 }
 
 /**
  * Returns a function that initializes a local. Each run creates a new cell, so earlier closures
  * keep theirs.
  */
-export function initializer({ slot, isCell }: Local): Store {
+export function localInitializer({ slot, isCell }: LocalVariable): VariableSetter {
   if (isCell) return (frame, value) => void (frame.slots[slot] = { value });
   return (frame, value) => void (frame.slots[slot] = value);
 }
 
-export function declareAll(names: readonly ast.Identifier[], scope: Scope): Store[] {
-  return names.map((node) => initializer(scope.declare(node.name, node)));
+export function declareLocals(names: readonly ast.Identifier[], scope: Scope): VariableSetter[] {
+  return names.map((node) => localInitializer(scope.declare(node.name, node)));
 }
 
 export function compileLocal(
   { variables, init }: Pick<ast.LocalStatement, "variables" | "init">,
   scope: Scope,
-): Execute {
+): CompiledStatement {
   if (variables.length === 1 && init.length === 1) {
     return compileOneLocal(variables[0] as ast.Identifier, init[0] as ast.Expression, scope);
   }
   const values = compileList(init, scope);
-  const stores = declareAll(variables, scope);
-  return (frame) => void storeAll(frame, stores, values(frame));
+  const stores = declareLocals(variables, scope);
+  return (frame) => void assignVariables(frame, stores, values(frame));
 }
 
-function compileOneLocal(node: ast.Identifier, init: ast.Expression, scope: Scope): Execute {
+function compileOneLocal(
+  node: ast.Identifier,
+  init: ast.Expression,
+  scope: Scope,
+): CompiledStatement {
   const { isComplete, assigned } = scope.unit.usage;
-  const known = isComplete && !assigned.has(node) ? libraryValue(init, scope) : undefined;
+  const known = isComplete && !assigned.has(node) ? resolveConstantValue(init, scope) : undefined;
   if (known !== undefined) {
     scope.declare(node.name, node, { value: known });
-    return nothing;
+    return noopStatement;
   }
   const value = compileValue(init, scope);
   const { slot, isCell } = scope.declare(node.name, node);
@@ -53,13 +63,16 @@ function compileOneLocal(node: ast.Identifier, init: ast.Expression, scope: Scop
   return (frame) => void (frame.slots[slot] = value(frame));
 }
 
-export function compileAssignment({ variables, init }: Assignment, scope: Scope): Execute {
-  const targets: (Store | FieldTarget)[] = [];
+export function compileAssignment(
+  { variables, init }: Assignment,
+  scope: Scope,
+): CompiledStatement {
+  const targets: (VariableSetter | FieldTarget)[] = [];
   for (const variable of variables) {
     targets.push(compileTarget(variable, scope, init.at(-1) ?? variable));
   }
   if (targets.length === 1 && init.length === 1) {
-    const target = targets[0] as Store | FieldTarget;
+    const target = targets[0] as VariableSetter | FieldTarget;
     const value = compileValue(init[0] as ast.Expression, scope);
     if (typeof target === "function") return (frame) => void target(frame, value(frame));
     const { base, key, assign } = target;
@@ -68,14 +81,15 @@ export function compileAssignment({ variables, init }: Assignment, scope: Scope)
   const list = compileList(init, scope);
   return (frame) => {
     // In `i, t[i] = 1, 2`, the key is the old i.
-    const stores = targets.map((target): Store => {
+    const stores = targets.map((target): VariableSetter => {
       if (typeof target === "function") return target;
       const base = target.base(frame);
       const key = target.key(frame);
       return (_frame, value) => target.assign(base, key, value);
     });
     const values = list(frame);
-    for (let at = stores.length - 1; at >= 0; at--) (stores[at] as Store)(frame, values[at]);
+    for (let at = stores.length - 1; at >= 0; at--)
+      (stores[at] as VariableSetter)(frame, values[at]);
     return undefined;
   };
 }
@@ -85,23 +99,27 @@ function compileTarget(
   node: Assignment["variables"][number],
   scope: Scope,
   last: ast.Node,
-): Store | FieldTarget {
+): VariableSetter | FieldTarget {
   scope.steps++;
   if (node.type !== "Identifier") {
-    const assign = assignerAt(scope.site(last, node.base));
+    const assign = createFieldAssigner(scope.site(last, node.base));
     return { base: compileValue(node.base, scope), key: compileKey(node, scope), assign };
   }
   scope.note(node.name, "assigned");
   const variable = scope.resolve(node.name);
   if (variable === undefined) {
-    const assign = assignerAt(scope.site(last));
-    return { base: constant(scope.unit.globals), key: constant(node.name), assign };
+    const assign = createFieldAssigner(scope.site(last));
+    return {
+      base: constantExpression(scope.unit.globals),
+      key: constantExpression(node.name),
+      assign,
+    };
   }
   if (typeof variable === "number") {
     const at = variable;
-    return (frame, value) => void ((frame.upvalues[at] as Cell).value = value);
+    return (frame, value) => void ((frame.upvalues[at] as UpvalueCell).value = value);
   }
-  if (!variable.isCell) return initializer(variable);
+  if (!variable.isCell) return localInitializer(variable);
   const { slot } = variable;
-  return (frame, value) => void ((frame.slots[slot] as Cell).value = value);
+  return (frame, value) => void ((frame.slots[slot] as UpvalueCell).value = value);
 }

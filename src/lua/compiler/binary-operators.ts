@@ -11,14 +11,18 @@ import {
   isLess,
   modulo,
   multiply,
-  raise,
+  exponentiate,
   subtract,
 } from "../runtime/operators.ts";
-import type { Site } from "../runtime/state.ts";
+import type { SourceLocation } from "../runtime/state.ts";
 import { isTruthy } from "../runtime/values.ts";
-import type { Evaluate } from "./scope.ts";
+import type { CompiledExpression } from "./scope.ts";
 
-type Build = (left: Evaluate, right: Evaluate, site: Site) => Evaluate;
+type Build = (
+  left: CompiledExpression,
+  right: CompiledExpression,
+  site: SourceLocation,
+) => CompiledExpression;
 
 export const binaryOperators: Readonly<Record<string, Build>> = {
   "+": (left, right, site) => (frame) => {
@@ -42,7 +46,7 @@ export const binaryOperators: Readonly<Record<string, Build>> = {
     return typeof a === "number" && typeof b === "number" ? a / b : divide(a, b, site);
   },
   "%": (left, right, site) => (frame) => modulo(left(frame), right(frame), site),
-  "^": (left, right, site) => (frame) => raise(left(frame), right(frame), site),
+  "^": (left, right, site) => (frame) => exponentiate(left(frame), right(frame), site),
   "..": (left, right, site) => (frame) => concatenate(left(frame), right(frame), site),
   "==": (left, right, site) => (frame) => equals(left(frame), right(frame), site),
   "~=": (left, right, site) => (frame) => !equals(left(frame), right(frame), site),

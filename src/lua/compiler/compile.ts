@@ -1,43 +1,43 @@
 /** Compiles Lua source to a tree of JavaScript closures. No JavaScript source is generated. */
 import type * as ast from "luaparse";
 import { must } from "../../base/assert.ts";
-import { allocate } from "../runtime/meter.ts";
+import { chargeAllocation } from "../runtime/meter.ts";
 import { Closure } from "../runtime/values.ts";
-import type { Cell, Prototype, Results, Table, Value } from "../runtime/values.ts";
-import { compileAssignment, compileLocal, declareAll } from "./assignments.ts";
+import type { UpvalueCell, Prototype, CallResults, Table, Value } from "../runtime/values.ts";
+import { compileAssignment, compileLocal, declareLocals } from "./assignments.ts";
 import {
-  branching,
-  breaking,
-  breakingIf,
-  discarding,
+  ifStatement,
+  breakStatement,
+  conditionalBreak,
+  expressionStatement,
   endlessLoop,
   genericLoop,
-  nothing,
+  noopStatement,
   numericLoop,
-  returning,
-  sequence,
+  returnStatement,
+  blockStatement,
 } from "./control.ts";
-import type { Clause, Execute } from "./control.ts";
+import type { IfClause, CompiledStatement } from "./control.ts";
 import {
   compileCall,
   compileList,
   compileValue,
-  constant,
-  fixedList,
+  constantExpression,
+  fixedExpressionList,
   isCall,
-  isOpen,
+  isMultiValue,
 } from "./expressions.ts";
 import { parse } from "./parse.ts";
-import { Scope, Usage } from "./scope.ts";
-import type { Evaluate, Local, Unit } from "./scope.ts";
+import { Scope, VariableUsage } from "./scope.ts";
+import type { CompiledExpression, LocalVariable, CompilationUnit } from "./scope.ts";
 
 const CLOSURE_BYTES = 100;
 const UPVALUE_BYTES = 56;
 
 /** `chunk` names the source in errors. `globals` must be read-only. Throws LuaError. */
 export function compile(source: string, chunk: string, globals: Table): Closure {
-  const usage = new Usage();
-  const unit: Unit = { ...parse(source, chunk), chunk, globals, usage, compileFunction };
+  const usage = new VariableUsage();
+  const unit: CompilationUnit = { ...parse(source, chunk), chunk, globals, usage, compileFunction };
   const pass = (): Prototype => {
     return compileBody(unit.tree.body, new Scope(unit), { parameters: [], hasVarargs: true });
   };
@@ -48,7 +48,7 @@ export function compile(source: string, chunk: string, globals: Table): Closure 
   return new Closure(usage.captured.size === 0 ? first : pass(), []);
 }
 
-function compileFunction(node: ast.FunctionDeclaration, outer: Scope): Evaluate {
+function compileFunction(node: ast.FunctionDeclaration, outer: Scope): CompiledExpression {
   const scope = new Scope(outer.unit, outer);
   const code = compilePrototype(node, scope);
   const names = [...scope.upvalues.keys()];
@@ -76,12 +76,12 @@ function compilePrototype(node: ast.FunctionDeclaration, scope: Scope): Prototyp
  * Builds the code that creates a closure. Each source is a slot of the outer function or, if
  * negative, the bitwise complement of an upvalue index.
  */
-function instantiating(code: Prototype, sources: readonly number[]): Evaluate {
+function instantiating(code: Prototype, sources: readonly number[]): CompiledExpression {
   return ({ slots, upvalues }) => {
-    allocate(CLOSURE_BYTES + UPVALUE_BYTES * sources.length);
+    chargeAllocation(CLOSURE_BYTES + UPVALUE_BYTES * sources.length);
     return new Closure(
       code,
-      sources.map((at) => (at < 0 ? upvalues[~at] : slots[at]) as Cell),
+      sources.map((at) => (at < 0 ? upvalues[~at] : slots[at]) as UpvalueCell),
     );
   };
 }
@@ -89,7 +89,7 @@ function instantiating(code: Prototype, sources: readonly number[]): Evaluate {
 function compileBody(
   nodes: readonly ast.Statement[],
   scope: Scope,
-  { parameters, hasVarargs }: { parameters: readonly Local[]; hasVarargs: boolean },
+  { parameters, hasVarargs }: { parameters: readonly LocalVariable[]; hasVarargs: boolean },
 ): Prototype {
   const prologue = parameters.filter(({ isCell }) => isCell).map(movingToCell);
   const body = block(scope, () => [...prologue, ...compileAll(nodes, scope)]);
@@ -97,39 +97,39 @@ function compileBody(
   return { parameters: parameters.length, hasVarargs, slots, nesting, body };
 }
 
-function movingToCell({ slot }: Local): Execute {
+function movingToCell({ slot }: LocalVariable): CompiledStatement {
   return ({ slots }) => void (slots[slot] = { value: slots[slot] as Value });
 }
 
-function block(scope: Scope, statements: () => readonly Execute[]): Execute {
-  return scope.block(() => sequence(statements(), scope.steps));
+function block(scope: Scope, statements: () => readonly CompiledStatement[]): CompiledStatement {
+  return scope.block(() => blockStatement(statements(), scope.steps));
 }
 
-function compileAll(nodes: readonly ast.Statement[], scope: Scope): Execute[] {
+function compileAll(nodes: readonly ast.Statement[], scope: Scope): CompiledStatement[] {
   return nodes.map((node) => {
     scope.enter(node);
     return scope.leave(compileStatement(node, scope));
   });
 }
 
-function compileStatement(node: ast.Statement, scope: Scope): Execute {
+function compileStatement(node: ast.Statement, scope: Scope): CompiledStatement {
   switch (node.type) {
     case "LocalStatement":
       return compileLocal(node, scope);
     case "AssignmentStatement":
       return compileAssignment(node, scope);
     case "CallStatement":
-      return discarding(compileCall(node.expression, scope));
+      return expressionStatement(compileCall(node.expression, scope));
     case "FunctionDeclaration":
       return compileDeclaration(node, scope);
     case "ReturnStatement":
-      return returning(compileResults(node.arguments, scope));
+      return returnStatement(compileResults(node.arguments, scope));
     case "BreakStatement":
-      return breaking;
+      return breakStatement;
     case "DoStatement":
       return block(scope, () => compileAll(node.body, scope));
     case "IfStatement":
-      return branching(node.clauses.map((clause) => compileClause(clause, scope)));
+      return ifStatement(node.clauses.map((clause) => compileClause(clause, scope)));
     case "WhileStatement":
     case "RepeatStatement":
       return endlessLoop(block(scope, () => compileIteration(node, scope)));
@@ -141,17 +141,17 @@ function compileStatement(node: ast.Statement, scope: Scope): Execute {
   }
 }
 
-function compileDeclaration(node: ast.FunctionDeclaration, scope: Scope): Execute {
+function compileDeclaration(node: ast.FunctionDeclaration, scope: Scope): CompiledStatement {
   const name = must(node.identifier ?? undefined);
   const assignment = { variables: [name], init: [node] };
   if (!node.isLocal || name.type !== "Identifier") return compileAssignment(assignment, scope);
   if (!isFixed(node, name, scope)) {
     return declaring(scope.declare(name.name, name), compileValue(node, scope));
   }
-  const fixed: Cell = { value: undefined };
+  const fixed: UpvalueCell = { value: undefined };
   scope.declare(name.name, name, fixed);
   fixed.value = new Closure(compilePrototype(node, new Scope(scope.unit, scope)), []);
-  return nothing;
+  return noopStatement;
 }
 
 /**
@@ -168,48 +168,59 @@ function isFixed(node: ast.FunctionDeclaration, own: ast.Identifier, scope: Scop
 /**
  * Declares a local function. Its variable is created first, so that the function can call itself.
  */
-function declaring({ slot, isCell }: Local, closure: Evaluate): Execute {
+function declaring(
+  { slot, isCell }: LocalVariable,
+  closure: CompiledExpression,
+): CompiledStatement {
   if (!isCell) return (frame) => void (frame.slots[slot] = closure(frame));
   return (frame) => {
-    const cell: Cell = { value: undefined };
+    const cell: UpvalueCell = { value: undefined };
     frame.slots[slot] = cell;
     cell.value = closure(frame);
     return undefined;
   };
 }
 
-function compileResults(nodes: readonly ast.Expression[], scope: Scope): Evaluate<Results> {
+function compileResults(
+  nodes: readonly ast.Expression[],
+  scope: Scope,
+): CompiledExpression<CallResults> {
   const [only] = nodes;
   if (only === undefined || nodes.length > 1) return compileList(nodes, scope);
-  if (!isOpen(only, scope)) return compileValue(only, scope);
+  if (!isMultiValue(only, scope)) return compileValue(only, scope);
   return isCall(only) ? compileCall(only, scope, true) : compileList(nodes, scope);
 }
 
-function compileClause(node: ast.IfStatement["clauses"][number], scope: Scope): Clause {
+function compileClause(node: ast.IfStatement["clauses"][number], scope: Scope): IfClause {
   return {
-    condition: node.type === "ElseClause" ? constant(true) : compileValue(node.condition, scope),
+    condition:
+      node.type === "ElseClause" ? constantExpression(true) : compileValue(node.condition, scope),
     body: block(scope, () => compileAll(node.body, scope)),
   };
 }
 
 /** The condition of `repeat` sees the variables of the body. */
-function compileIteration(node: ast.WhileStatement | ast.RepeatStatement, scope: Scope): Execute[] {
+function compileIteration(
+  node: ast.WhileStatement | ast.RepeatStatement,
+  scope: Scope,
+): CompiledStatement[] {
   const { type, condition, body } = node;
   return type === "WhileStatement"
-    ? [breakingIf(compileValue(condition, scope), false), ...compileAll(body, scope)]
-    : [...compileAll(body, scope), breakingIf(compileValue(condition, scope), true)];
+    ? [conditionalBreak(compileValue(condition, scope), false), ...compileAll(body, scope)]
+    : [...compileAll(body, scope), conditionalBreak(compileValue(condition, scope), true)];
 }
 
 function compileFor(node: ast.ForNumericStatement | ast.ForGenericStatement, scope: Scope) {
   const isNumeric = node.type === "ForNumericStatement";
-  const bound = (part: ast.Expression | null) => (part ? compileValue(part, scope) : constant(1));
+  const bound = (part: ast.Expression | null) =>
+    part ? compileValue(part, scope) : constantExpression(1);
   const header = isNumeric
-    ? fixedList([node.start, node.end, node.step].map(bound))
+    ? fixedExpressionList([node.start, node.end, node.step].map(bound))
     : compileList(node.iterators, scope);
   const names = isNumeric ? [node.variable] : node.variables;
   const site = scope.site(must(names[0]));
   return scope.block(() => {
-    const variables = declareAll(names, scope);
+    const variables = declareLocals(names, scope);
     const body = block(scope, () => compileAll(node.body, scope));
     return (isNumeric ? numericLoop : genericLoop)({ header, variables, body, site });
   });

@@ -1,31 +1,31 @@
 /** Closures for blocks, branches and loops, built from their compiled parts. */
 import { call } from "../runtime/calls.ts";
-import { spend } from "../runtime/meter.ts";
+import { chargeSteps } from "../runtime/meter.ts";
 import { toNumber } from "../runtime/numbers.ts";
 import { errorAt } from "../runtime/state.ts";
-import type { Site } from "../runtime/state.ts";
-import { isTruthy, listOf } from "../runtime/values.ts";
-import type { Frame, Results, Value } from "../runtime/values.ts";
-import type { Evaluate } from "./scope.ts";
+import type { SourceLocation } from "../runtime/state.ts";
+import { isTruthy, resultsToArray } from "../runtime/values.ts";
+import type { Frame, CallResults, Value } from "../runtime/values.ts";
+import type { CompiledExpression } from "./scope.ts";
 
 /** The way a statement ended. Undefined means that execution continues with the next statement. */
 type Exit = "break" | "return" | undefined;
-export type Execute = Evaluate<Exit>;
+export type CompiledStatement = CompiledExpression<Exit>;
 /** Gives a variable a value. */
-export type Store = (frame: Frame, value: Value) => void;
+export type VariableSetter = (frame: Frame, value: Value) => void;
 
 /** A no-op, for statements that were fully evaluated at compile time. */
-export const nothing: Execute = () => undefined;
-export const breaking: Execute = () => "break";
+export const noopStatement: CompiledStatement = () => undefined;
+export const breakStatement: CompiledStatement = () => "break";
 
-export function returning(results: Evaluate<Results>): Execute {
+export function returnStatement(results: CompiledExpression<CallResults>): CompiledStatement {
   return (frame) => {
     frame.results = results(frame);
     return "return";
   };
 }
 
-export function discarding(results: Evaluate<Results>): Execute {
+export function expressionStatement(results: CompiledExpression<CallResults>): CompiledStatement {
   return (frame) => void results(frame);
 }
 
@@ -33,34 +33,40 @@ export function discarding(results: Evaluate<Results>): Execute {
  * Runs statements in order and charges `steps` to the meter. Every loop and function body passes
  * through here.
  */
-export function sequence(all: readonly Execute[], steps: number): Execute {
-  const statements = all.filter((statement) => statement !== nothing);
+export function blockStatement(
+  all: readonly CompiledStatement[],
+  steps: number,
+): CompiledStatement {
+  const statements = all.filter((statement) => statement !== noopStatement);
   return (frame) => {
-    spend(steps);
+    chargeSteps(steps);
     for (let at = 0; at < statements.length; at++) {
-      const exit = (statements[at] as Execute)(frame);
+      const exit = (statements[at] as CompiledStatement)(frame);
       if (exit !== undefined) return exit;
     }
     return undefined;
   };
 }
 
-export interface Clause {
-  readonly condition: Evaluate;
-  readonly body: Execute;
+export interface IfClause {
+  readonly condition: CompiledExpression;
+  readonly body: CompiledStatement;
 }
 
-export function branching(clauses: readonly Clause[]): Execute {
+export function ifStatement(clauses: readonly IfClause[]): CompiledStatement {
   return (frame) => {
     for (let at = 0; at < clauses.length; at++) {
-      const { condition, body } = clauses[at] as Clause;
+      const { condition, body } = clauses[at] as IfClause;
       if (isTruthy(condition(frame))) return body(frame);
     }
     return undefined;
   };
 }
 
-export function breakingIf(condition: Evaluate, outcome: boolean): Execute {
+export function conditionalBreak(
+  condition: CompiledExpression,
+  outcome: boolean,
+): CompiledStatement {
   return (frame) => (isTruthy(condition(frame)) === outcome ? "break" : undefined);
 }
 
@@ -68,7 +74,7 @@ function afterLoop(exit: Exit): Exit {
   return exit === "break" ? undefined : exit;
 }
 
-export function endlessLoop(body: Execute): Execute {
+export function endlessLoop(body: CompiledStatement): CompiledStatement {
   return (frame) => {
     for (;;) {
       const exit = body(frame);
@@ -79,14 +85,14 @@ export function endlessLoop(body: Execute): Execute {
 
 export interface ForLoop {
   /** The three values after `=` or `in`. */
-  readonly header: Evaluate<Value[]>;
-  readonly variables: readonly Store[];
-  readonly body: Execute;
-  readonly site: Site;
+  readonly header: CompiledExpression<Value[]>;
+  readonly variables: readonly VariableSetter[];
+  readonly body: CompiledStatement;
+  readonly site: SourceLocation;
 }
 
-export function numericLoop({ header, variables, body, site }: ForLoop): Execute {
-  const store = variables[0] as Store;
+export function numericLoop({ header, variables, body, site }: ForLoop): CompiledStatement {
+  const store = variables[0] as VariableSetter;
   const numberOf = (value: Value, role: string): number => {
     const number = toNumber(value);
     if (number === undefined) throw errorAt(site, `'for' ${role} must be a number`);
@@ -107,21 +113,25 @@ export function numericLoop({ header, variables, body, site }: ForLoop): Execute
   };
 }
 
-export function genericLoop({ header, variables, body, site }: ForLoop): Execute {
+export function genericLoop({ header, variables, body, site }: ForLoop): CompiledStatement {
   return (frame) => {
     const [iterator, subject, first] = header(frame);
     for (let control = first; ;) {
-      const values = listOf(call(iterator, [subject, control], site));
+      const values = resultsToArray(call(iterator, [subject, control], site));
       control = values[0];
       if (control === undefined) return undefined;
-      storeAll(frame, variables, values);
+      assignVariables(frame, variables, values);
       const exit = body(frame);
       if (exit !== undefined) return afterLoop(exit);
     }
   };
 }
 
-export function storeAll(frame: Frame, stores: readonly Store[], values: readonly Value[]): void {
-  spend(stores.length);
-  for (let at = 0; at < stores.length; at++) (stores[at] as Store)(frame, values[at]);
+export function assignVariables(
+  frame: Frame,
+  stores: readonly VariableSetter[],
+  values: readonly Value[],
+): void {
+  chargeSteps(stores.length);
+  for (let at = 0; at < stores.length; at++) (stores[at] as VariableSetter)(frame, values[at]);
 }

@@ -2,38 +2,45 @@
 import type * as ast from "luaparse";
 import { must } from "../../base/assert.ts";
 import { call } from "../runtime/calls.ts";
-import { allocate } from "../runtime/meter.ts";
-import { checkKey, index, lengthOf, negate } from "../runtime/operators.ts";
-import type { Site } from "../runtime/state.ts";
-import { Closure, firstOf, isTruthy, listOf, Table, VALUE_BYTES } from "../runtime/values.ts";
-import type { Cell, Results, Value } from "../runtime/values.ts";
+import { chargeAllocation } from "../runtime/meter.ts";
+import { checkKey, indexValue, lengthOf, negate } from "../runtime/operators.ts";
+import type { SourceLocation } from "../runtime/state.ts";
+import {
+  Closure,
+  firstResult,
+  isTruthy,
+  resultsToArray,
+  Table,
+  VALUE_BYTES,
+} from "../runtime/values.ts";
+import type { UpvalueCell, CallResults, Value } from "../runtime/values.ts";
 import { binaryOperators } from "./binary-operators.ts";
-import { endOf, stringValue } from "./parse.ts";
-import type { Evaluate, Scope } from "./scope.ts";
+import { nodeEndOffset, decodeStringLiteral } from "./parse.ts";
+import type { CompiledExpression, Scope } from "./scope.ts";
 
 type Call = ast.CallExpression | ast.StringCallExpression | ast.TableCallExpression;
 
 /** Compiles an expression, keeping only its first value. */
-export function compileValue(node: ast.Expression, scope: Scope): Evaluate {
+export function compileValue(node: ast.Expression, scope: Scope): CompiledExpression {
   if (node.type === "Identifier") scope.note(node.name, "read");
   return compileCallee(node, scope);
 }
 
-function compileCallee(node: ast.Expression, scope: Scope): Evaluate {
+function compileCallee(node: ast.Expression, scope: Scope): CompiledExpression {
   scope.enter(node);
-  const known = libraryValue(node, scope);
-  return scope.leave(known === undefined ? compileNode(node, scope) : constant(known));
+  const known = resolveConstantValue(node, scope);
+  return scope.leave(known === undefined ? compileNode(node, scope) : constantExpression(known));
 }
 
-function compileNode(node: ast.Expression, scope: Scope): Evaluate {
+function compileNode(node: ast.Expression, scope: Scope): CompiledExpression {
   switch (node.type) {
     case "NilLiteral":
-      return constant(undefined);
+      return constantExpression(undefined);
     case "BooleanLiteral":
     case "NumericLiteral":
-      return constant(node.value);
+      return constantExpression(node.value);
     case "StringLiteral":
-      return constant(stringValue(node.raw));
+      return constantExpression(decodeStringLiteral(node.raw));
     case "VarargLiteral":
       return (frame) => frame.varargs[0];
     case "Identifier":
@@ -60,12 +67,12 @@ function compileNode(node: ast.Expression, scope: Scope): Evaluate {
       );
     default: {
       const results = compileCall(node, scope);
-      return (frame) => firstOf(results(frame));
+      return (frame) => firstResult(results(frame));
     }
   }
 }
 
-export function constant(value: Value): Evaluate {
+export function constantExpression(value: Value): CompiledExpression {
   const shared = typeof value === "string" ? interned(value) : value;
   return () => shared;
 }
@@ -79,9 +86,9 @@ function interned(text: string): string {
  * Resolves a read-only name such as `type` or `redis.call` at compile time. Returns undefined for
  * others.
  */
-export function libraryValue(node: ast.Expression, scope: Scope): Value {
+export function resolveConstantValue(node: ast.Expression, scope: Scope): Value {
   if (node.type === "MemberExpression" && node.base.type === "Identifier") {
-    const library = libraryValue(node.base, scope);
+    const library = resolveConstantValue(node.base, scope);
     return library instanceof Table ? ifFixed(library.get(node.identifier.name)) : undefined;
   }
   if (node.type !== "Identifier") return undefined;
@@ -94,7 +101,7 @@ function ifFixed(value: Value): Value {
   return value instanceof Table && !value.isReadOnly ? undefined : value;
 }
 
-function compileVariable(node: ast.Identifier, scope: Scope): Evaluate {
+function compileVariable(node: ast.Identifier, scope: Scope): CompiledExpression {
   const fixed = scope.find(node.name)?.fixed;
   // Read the value lazily, because a recursive function refers to itself before it is fully
   // compiled.
@@ -104,27 +111,31 @@ function compileVariable(node: ast.Identifier, scope: Scope): Evaluate {
     const { globals } = scope.unit;
     const name = interned(node.name);
     const site = scope.site(node);
-    return () => index(globals, name, site);
+    return () => indexValue(globals, name, site);
   }
   const slot = typeof variable === "number" ? variable : variable.slot;
-  if (typeof variable === "number") return (frame) => (frame.upvalues[slot] as Cell).value;
-  if (variable.isCell) return (frame) => (frame.slots[slot] as Cell).value;
+  if (typeof variable === "number") return (frame) => (frame.upvalues[slot] as UpvalueCell).value;
+  if (variable.isCell) return (frame) => (frame.slots[slot] as UpvalueCell).value;
   return (frame) => frame.slots[slot] as Value;
 }
 
 export function compileKey(
   node: ast.MemberExpression | ast.IndexExpression,
   scope: Scope,
-): Evaluate {
-  if (node.type === "MemberExpression") return constant(node.identifier.name);
+): CompiledExpression {
+  if (node.type === "MemberExpression") return constantExpression(node.identifier.name);
   return compileValue(node.index, scope);
 }
 
-function indexing(base: Evaluate, key: Evaluate, site: Site): Evaluate {
-  return (frame) => index(base(frame), key(frame), site);
+function indexing(
+  base: CompiledExpression,
+  key: CompiledExpression,
+  site: SourceLocation,
+): CompiledExpression {
+  return (frame) => indexValue(base(frame), key(frame), site);
 }
 
-function compileUnary(node: ast.UnaryExpression, scope: Scope): Evaluate {
+function compileUnary(node: ast.UnaryExpression, scope: Scope): CompiledExpression {
   const operand = compileValue(node.argument, scope);
   if (node.operator === "not") return (frame) => !isTruthy(operand(frame));
   const site = scope.site(node, node.argument);
@@ -143,13 +154,13 @@ export function isCall(node: ast.Expression): node is Call {
  * Returns whether an expression can yield several values: a call or `...` that is not in
  * parentheses. `parent` is the call that has the expression as an argument, if any.
  */
-export function isOpen(node: ast.Expression, scope: Scope, parent?: Call): boolean {
+export function isMultiValue(node: ast.Expression, scope: Scope, parent?: Call): boolean {
   if (!isCall(node) && node.type !== "VarargLiteral") return false;
-  const closer = scope.unit.closers.get(endOf(node));
-  return closer === undefined || (parent !== undefined && closer === endOf(parent));
+  const closer = scope.unit.closers.get(nodeEndOffset(node));
+  return closer === undefined || (parent !== undefined && closer === nodeEndOffset(parent));
 }
 
-function compileOpen(node: ast.Expression, scope: Scope): Evaluate<Results> {
+function compileMultiValue(node: ast.Expression, scope: Scope): CompiledExpression<CallResults> {
   scope.enter(node);
   return scope.leave(isCall(node) ? compileCall(node, scope) : (frame) => frame.varargs);
 }
@@ -159,22 +170,24 @@ export function compileList(
   nodes: readonly ast.Expression[],
   scope: Scope,
   parent?: Call,
-): Evaluate<Value[]> {
+): CompiledExpression<Value[]> {
   const last = nodes.at(-1);
-  if (last === undefined || !isOpen(last, scope, parent)) {
-    return fixedList(compileEach(nodes, scope));
+  if (last === undefined || !isMultiValue(last, scope, parent)) {
+    return fixedExpressionList(compileEach(nodes, scope));
   }
-  const head = fixedList(compileEach(nodes.slice(0, -1), scope));
-  const rest = compileOpen(last, scope);
+  const head = fixedExpressionList(compileEach(nodes.slice(0, -1), scope));
+  const rest = compileMultiValue(last, scope);
   return (frame) => appendResults(head(frame), rest(frame));
 }
 
 /** This is a separate function so that the compiled closures do not capture the syntax tree. */
-function compileEach(nodes: readonly ast.Expression[], scope: Scope): Evaluate[] {
+function compileEach(nodes: readonly ast.Expression[], scope: Scope): CompiledExpression[] {
   return nodes.map((node) => compileValue(node, scope));
 }
 
-export function fixedList(parts: readonly Evaluate[]): Evaluate<Value[]> {
+export function fixedExpressionList(
+  parts: readonly CompiledExpression[],
+): CompiledExpression<Value[]> {
   const [a, b, c, d, more] = parts;
   if (a === undefined) return () => [];
   if (b === undefined) return (frame) => [a(frame)];
@@ -182,16 +195,16 @@ export function fixedList(parts: readonly Evaluate[]): Evaluate<Value[]> {
   if (d === undefined) return (frame) => [a(frame), b(frame), c(frame)];
   if (more === undefined) return (frame) => [a(frame), b(frame), c(frame), d(frame)];
   return (frame) => {
-    allocate(VALUE_BYTES * parts.length);
+    chargeAllocation(VALUE_BYTES * parts.length);
     const values = new Array<Value>(parts.length);
-    for (let at = 0; at < parts.length; at++) values[at] = (parts[at] as Evaluate)(frame);
+    for (let at = 0; at < parts.length; at++) values[at] = (parts[at] as CompiledExpression)(frame);
     return values;
   };
 }
 
-function appendResults(values: Value[], results: Results): Value[] {
-  const more = listOf(results);
-  allocate(VALUE_BYTES * more.length);
+function appendResults(values: Value[], results: CallResults): Value[] {
+  const more = resultsToArray(results);
+  chargeAllocation(VALUE_BYTES * more.length);
   for (const value of more) values.push(value);
   return values;
 }
@@ -205,7 +218,11 @@ function argumentsOf(node: Call): readonly ast.Expression[] {
  * Compiles a call. A tail call to a Lua function only sets `Frame.tailCallee`, for callClosure() to
  * run.
  */
-export function compileCall(node: Call, scope: Scope, isTail = false): Evaluate<Results> {
+export function compileCall(
+  node: Call,
+  scope: Scope,
+  isTail = false,
+): CompiledExpression<CallResults> {
   const { base } = node;
   const site = scope.site(base, base);
   const list = compileList(argumentsOf(node), scope, node);
@@ -215,7 +232,7 @@ export function compileCall(node: Call, scope: Scope, isTail = false): Evaluate<
     const lookup = scope.site(base, base.base);
     return (frame) => {
       const self = receiver(frame);
-      const method = index(self, name, lookup);
+      const method = indexValue(self, name, lookup);
       const args = [self, ...list(frame)];
       if (!isTail || !(method instanceof Closure)) return call(method, args, site);
       frame.tailCallee = method;
@@ -234,11 +251,11 @@ export function compileCall(node: Call, scope: Scope, isTail = false): Evaluate<
 
 interface Field {
   /** The field's key, or undefined for a positional field. */
-  readonly key: Evaluate | undefined;
-  readonly value: Evaluate<Results>;
+  readonly key: CompiledExpression | undefined;
+  readonly value: CompiledExpression<CallResults>;
 }
 
-function compileTable(node: ast.TableConstructorExpression, scope: Scope): Evaluate {
+function compileTable(node: ast.TableConstructorExpression, scope: Scope): CompiledExpression {
   if (node.fields.every(({ type }) => type === "TableValue")) {
     const list = compileList(
       node.fields.map(({ value }) => value),
@@ -251,7 +268,7 @@ function compileTable(node: ast.TableConstructorExpression, scope: Scope): Evalu
   return (frame) => {
     const items: Value[] = [];
     const entries: Value[] = [];
-    allocate(2 * VALUE_BYTES * fields.length);
+    chargeAllocation(2 * VALUE_BYTES * fields.length);
     for (const { key, value } of fields) {
       if (key === undefined) appendResults(items, value(frame));
       else {
@@ -273,12 +290,12 @@ function compileTable(node: ast.TableConstructorExpression, scope: Scope): Evalu
 function compileFields({ fields }: ast.TableConstructorExpression, scope: Scope): Field[] {
   return fields.map((field) => {
     if (field.type === "TableValue") {
-      const hasSeveral = field === fields.at(-1) && isOpen(field.value, scope);
-      const compile = hasSeveral ? compileOpen : compileValue;
+      const hasSeveral = field === fields.at(-1) && isMultiValue(field.value, scope);
+      const compile = hasSeveral ? compileMultiValue : compileValue;
       return { key: undefined, value: compile(field.value, scope) };
     }
     const isNamed = field.type === "TableKeyString";
-    const key = isNamed ? constant(field.key.name) : compileValue(field.key, scope);
+    const key = isNamed ? constantExpression(field.key.name) : compileValue(field.key, scope);
     return { key, value: compileValue(field.value, scope) };
   });
 }

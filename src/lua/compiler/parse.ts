@@ -8,7 +8,7 @@
  */
 import luaparse from "luaparse";
 import type { Chunk, Node } from "luaparse";
-import { allocate, isStackOverflow, spend } from "../runtime/meter.ts";
+import { chargeAllocation, isStackOverflow, chargeSteps } from "../runtime/meter.ts";
 import { errorAt } from "../runtime/state.ts";
 import type { LuaError } from "../runtime/state.ts";
 
@@ -22,7 +22,7 @@ const END_OF_FILE = 1;
 const options = { luaVersion: "5.1", encodingMode: "none", comments: false } as const;
 export const tooDeepMessage = "chunk has too many syntax levels";
 
-export interface Parsed {
+export interface ParsedChunk {
   readonly tree: Chunk;
   /** Maps the end offset of each token that precedes a `)` to the end offset of that `)`. */
   readonly closers: ReadonlyMap<number, number>;
@@ -32,12 +32,12 @@ export function syntaxError(chunk: string, line: number, message: string): LuaEr
   return errorAt({ chunk, line, operands: [] }, message);
 }
 
-export function parse(source: string, chunk: string): Parsed {
+export function parse(source: string, chunk: string): ParsedChunk {
   if (source.length > SOURCE_BYTES_MAX) {
     const message = `chunk has ${source.length} bytes: expected at most ${SOURCE_BYTES_MAX}`;
     throw syntaxError(chunk, 1, message);
   }
-  spend(10 * TOKEN_STEPS + 2 * source.length);
+  chargeSteps(10 * TOKEN_STEPS + 2 * source.length);
   if (source.includes(overlongBracket)) throw syntaxError(chunk, 1, "long bracket is too long");
   if (source.startsWith("#")) throw syntaxError(chunk, 1, "unexpected symbol near '#'");
   try {
@@ -50,15 +50,15 @@ export function parse(source: string, chunk: string): Parsed {
   }
 }
 
-function scan(source: string): Pick<Parsed, "closers"> & { readonly text: string } {
+function scan(source: string): Pick<ParsedChunk, "closers"> & { readonly text: string } {
   // The lexer's error messages read the parser's last tokens, which must exist and be empty.
   luaparse.parse("", options);
   const lexer = luaparse.parse(source, { ...options, wait: true });
   const closers = new Map<number, number>();
   const bytes = Buffer.from(source, "latin1");
   for (let last = lexer.lex(); last.type !== END_OF_FILE;) {
-    spend(TOKEN_STEPS);
-    allocate(TOKEN_BYTES);
+    chargeSteps(TOKEN_STEPS);
+    chargeAllocation(TOKEN_BYTES);
     const token = lexer.lex();
     if (token.value === ")") closers.set(last.range[1], token.range[1]);
     if (token.value === ";" && last.value === "break") bytes.write(" ", token.range[0]);
@@ -76,12 +76,12 @@ function inLuaWords(message: string): string {
 }
 
 /** Returns the offset after a node's last character. */
-export function endOf(node: Node): number {
+export function nodeEndOffset(node: Node): number {
   return (node as Node & { readonly range: readonly [number, number] }).range[1];
 }
 
 /** Returns the value of a string literal that the parser has accepted. */
-export function stringValue(literal: string): string {
+export function decodeStringLiteral(literal: string): string {
   const raw = literal.replaceAll(/\r\n?|\n\r?/g, "\n");
   if (raw.startsWith("[")) {
     const bracket = raw.indexOf("[", 1) + 1;

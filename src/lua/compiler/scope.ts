@@ -2,23 +2,23 @@
  * Tracks the variables of the function being compiled, and the steps that its code will be charged.
  */
 import type { Expression, FunctionDeclaration, Node } from "luaparse";
-import { spend } from "../runtime/meter.ts";
-import type { Origin, Site } from "../runtime/state.ts";
-import type { Cell, Frame, Table, Value } from "../runtime/values.ts";
-import { stringValue, syntaxError, tooDeepMessage } from "./parse.ts";
-import type { Parsed } from "./parse.ts";
+import { chargeSteps } from "../runtime/meter.ts";
+import type { OperandOrigin, SourceLocation } from "../runtime/state.ts";
+import type { UpvalueCell, Frame, Table, Value } from "../runtime/values.ts";
+import { decodeStringLiteral, syntaxError, tooDeepMessage } from "./parse.ts";
+import type { ParsedChunk } from "./parse.ts";
 
 const LOCALS_MAX = 200;
 /** Lua allows 200 levels, but does not count chains such as `a or b or c`, which nest here. */
 const NESTING_MAX = 1_000;
 
-export type Evaluate<T = Value> = (frame: Frame) => T;
+export type CompiledExpression<T = Value> = (frame: Frame) => T;
 
 /**
  * The variable usage that the compiler's first pass collects. A declaration node identifies each
  * variable.
  */
-export class Usage {
+export class VariableUsage {
   isComplete = false;
   /** Variables that inner functions use. */
   readonly captured = new Set<Node>();
@@ -31,26 +31,26 @@ export class Usage {
 }
 
 /** The compiler state that all functions of one Lua chunk share. */
-export interface Unit extends Parsed {
+export interface CompilationUnit extends ParsedChunk {
   readonly chunk: string;
   readonly globals: Table;
-  readonly usage: Usage;
+  readonly usage: VariableUsage;
   /** Compiles a function expression. It is injected to avoid an import cycle with compile.ts. */
-  readonly compileFunction: (node: FunctionDeclaration, outer: Scope) => Evaluate;
+  readonly compileFunction: (node: FunctionDeclaration, outer: Scope) => CompiledExpression;
 }
 
-export interface Local {
+export interface LocalVariable {
   readonly name: string;
   readonly declaration: Node;
   readonly slot: number;
-  /** The slot holds a Cell instead of the value. */
+  /** The slot holds a UpvalueCell instead of the value. */
   readonly isCell: boolean;
   /** The variable's value if it is a compile-time constant. The slot is then unused. */
-  readonly fixed: Cell | undefined;
+  readonly fixed: UpvalueCell | undefined;
 }
 
 export class Scope {
-  readonly unit: Unit;
+  readonly unit: CompilationUnit;
   /** The outer variables that this function uses, with their indexes in `Frame.upvalues`. */
   readonly upvalues = new Map<string, number>();
   slots = 0;
@@ -58,16 +58,16 @@ export class Scope {
   /** The number of syntax nodes in the current block, excluding nested blocks. */
   steps = 0;
   readonly #outer: Scope | undefined;
-  readonly #locals: Local[] = [];
+  readonly #locals: LocalVariable[] = [];
   #level: number;
 
-  constructor(unit: Unit, outer?: Scope) {
+  constructor(unit: CompilationUnit, outer?: Scope) {
     this.unit = unit;
     this.#outer = outer;
     this.#level = outer === undefined ? 0 : outer.#level;
   }
 
-  declare(name: string, declaration: Node, fixed?: Cell): Local {
+  declare(name: string, declaration: Node, fixed?: UpvalueCell): LocalVariable {
     const slot = this.#locals.length;
     if (slot === LOCALS_MAX) {
       this.reject(declaration, `function has more than ${LOCALS_MAX} local variables`);
@@ -79,8 +79,8 @@ export class Scope {
   }
 
   /** Finds a variable in this function or an outer one. Unlike resolve(), it creates no upvalue. */
-  find(name: string): Local | undefined {
-    spend(1 + this.#locals.length);
+  find(name: string): LocalVariable | undefined {
+    chargeSteps(1 + this.#locals.length);
     return this.#locals.findLast((local) => local.name === name) ?? this.#outer?.find(name);
   }
 
@@ -90,8 +90,8 @@ export class Scope {
   }
 
   /** Resolves a name to a local variable, an upvalue index, or undefined for a global. */
-  resolve(name: string): Local | number | undefined {
-    spend(1 + this.#locals.length);
+  resolve(name: string): LocalVariable | number | undefined {
+    chargeSteps(1 + this.#locals.length);
     const own = this.#locals.findLast((local) => local.name === name) ?? this.upvalues.get(name);
     if (own !== undefined) return own;
     const outer = this.#outer?.resolve(name);
@@ -124,7 +124,7 @@ export class Scope {
   }
 
   /** Returns the source location for runtime errors in `node`, using the node's last line. */
-  site(node: Node, ...operands: readonly Expression[]): Site {
+  site(node: Node, ...operands: readonly Expression[]): SourceLocation {
     const origins = operands.map((operand) => this.#originOf(operand));
     return { chunk: this.unit.chunk, line: node.loc?.end.line ?? 0, operands: origins };
   }
@@ -133,13 +133,16 @@ export class Scope {
     throw syntaxError(this.unit.chunk, node.loc?.start.line ?? 0, message);
   }
 
-  #originOf(node: Expression): Origin | undefined {
+  #originOf(node: Expression): OperandOrigin | undefined {
     if (node.type === "MemberExpression") {
       return { kind: node.indexer === ":" ? "method" : "field", name: node.identifier.name };
     }
     if (node.type === "IndexExpression") {
       const { index } = node;
-      return { kind: "field", name: index.type === "StringLiteral" ? stringValue(index.raw) : "?" };
+      return {
+        kind: "field",
+        name: index.type === "StringLiteral" ? decodeStringLiteral(index.raw) : "?",
+      };
     }
     if (node.type !== "Identifier") return undefined;
     const variable = this.find(node.name);

@@ -1,61 +1,61 @@
 /** Checks of the arguments of library functions, with Lua's error messages. `at` counts from 0. */
 import { toInteger, toNumber, toText } from "../runtime/numbers.ts";
 import { readOnlyMessage } from "../runtime/operators.ts";
-import { libraryError, LuaError, state } from "../runtime/state.ts";
+import { libraryError, LuaError, luaRunState } from "../runtime/state.ts";
 import { isFunction, Table, typeName } from "../runtime/values.ts";
-import type { Native, Value } from "../runtime/values.ts";
+import type { NativeFunction, Value } from "../runtime/values.ts";
 
 export type Arguments = readonly Value[];
-export type Functions = Readonly<Record<string, Native>>;
+export type LibraryFunctions = Readonly<Record<string, NativeFunction>>;
 
 /** The maximum number of arguments plus results of a library function, as in Lua. */
 export const VALUES_MAX = 8_000;
 
 export function badArgument(at: number, reason: string): LuaError {
-  const { kind, name = "?" } = state.site?.operands[0] ?? {};
+  const { kind, name = "?" } = luaRunState.site?.operands[0] ?? {};
   const position = kind === "method" ? at : at + 1;
   if (position === 0) return libraryError(`calling '${name}' on bad self (${reason})`);
   return libraryError(`bad argument #${position} to '${name}' (${reason})`);
 }
 
-export function wrongType(args: Arguments, at: number, expected: string): never {
+export function throwWrongType(args: Arguments, at: number, expected: string): never {
   const actual = at < args.length ? typeName(args[at]) : "no value";
   throw badArgument(at, `${expected} expected, got ${actual}`);
 }
 
-export function valueAt(args: Arguments, at: number): Value {
+export function requiredArgument(args: Arguments, at: number): Value {
   if (at >= args.length) throw badArgument(at, "value expected");
   return args[at];
 }
 
-export function numberAt(args: Arguments, at: number): number {
-  return toNumber(args[at]) ?? wrongType(args, at, "number");
+export function numberArgument(args: Arguments, at: number): number {
+  return toNumber(args[at]) ?? throwWrongType(args, at, "number");
 }
 
-export function integerAt(args: Arguments, at: number, fallback?: number): number {
+export function integerArgument(args: Arguments, at: number, fallback?: number): number {
   if (args[at] === undefined && fallback !== undefined) return fallback;
-  return toInteger(numberAt(args, at));
+  return toInteger(numberArgument(args, at));
 }
 
-export function int32At(args: Arguments, at: number, fallback?: number): number {
-  return integerAt(args, at, fallback) | 0;
+export function int32Argument(args: Arguments, at: number, fallback?: number): number {
+  return integerArgument(args, at, fallback) | 0;
 }
 
-export function stringAt(args: Arguments, at: number, fallback?: string): string {
+export function stringArgument(args: Arguments, at: number, fallback?: string): string {
   if (args[at] === undefined && fallback !== undefined) return fallback;
-  return toText(args[at]) ?? wrongType(args, at, "string");
+  return toText(args[at]) ?? throwWrongType(args, at, "string");
 }
 
-export function tableAt(args: Arguments, at: number): Table {
+export function tableArgument(args: Arguments, at: number): Table {
   const value = args[at];
-  return value instanceof Table ? value : wrongType(args, at, "table");
+  return value instanceof Table ? value : throwWrongType(args, at, "table");
 }
 
-export function functionAt(args: Arguments, at: number): Value {
-  return isFunction(args[at]) ? args[at] : wrongType(args, at, "function");
+export function functionArgument(args: Arguments, at: number): Value {
+  return isFunction(args[at]) ? args[at] : throwWrongType(args, at, "function");
 }
 
-export function writable(table: Table): Table {
+export function requireWritableTable(table: Table): Table {
   if (table.isReadOnly) throw new LuaError(readOnlyMessage);
   return table;
 }

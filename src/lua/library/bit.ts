@@ -1,11 +1,11 @@
 /** The bit library: operations on signed 32-bit integers. */
-import type { Native } from "../runtime/values.ts";
-import { numberAt } from "./arguments.ts";
-import type { Arguments, Functions } from "./arguments.ts";
+import type { NativeFunction } from "../runtime/values.ts";
+import { numberArgument } from "./arguments.ts";
+import type { Arguments, LibraryFunctions } from "./arguments.ts";
 
 const scratch = new DataView(new ArrayBuffer(8));
 
-export const bitFunctions: Functions = {
+export const bitFunctions: LibraryFunctions = {
   tobit: (args) => bitsAt(args, 0),
   bnot: (args) => ~bitsAt(args, 0),
   band: folding((a, b) => a & b),
@@ -30,11 +30,11 @@ export const bitFunctions: Functions = {
 
 /** The addition rounds to the nearest integer, and leaves that in the low bits of the double. */
 function bitsAt(args: Arguments, at: number): number {
-  scratch.setFloat64(0, numberAt(args, at) + (2 ** 52 + 2 ** 51));
+  scratch.setFloat64(0, numberArgument(args, at) + (2 ** 52 + 2 ** 51));
   return scratch.getInt32(4);
 }
 
-function folding(combine: (a: number, b: number) => number): Native {
+function folding(combine: (a: number, b: number) => number): NativeFunction {
   return (args) => {
     let bits = bitsAt(args, 0);
     for (let at = args.length - 1; at > 0; at--) bits = combine(bits, bitsAt(args, at));
@@ -42,6 +42,6 @@ function folding(combine: (a: number, b: number) => number): Native {
   };
 }
 
-function shifting(shift: (bits: number, by: number) => number): Native {
+function shifting(shift: (bits: number, by: number) => number): NativeFunction {
   return (args) => shift(bitsAt(args, 0), bitsAt(args, 1));
 }

@@ -1,9 +1,9 @@
 /** The cjson library. Unlike in Redis, its settings last only until the end of the run. */
-import { allocate } from "../runtime/meter.ts";
-import { perRun } from "../runtime/state.ts";
+import { chargeAllocation } from "../runtime/meter.ts";
+import { lazyPerRun } from "../runtime/state.ts";
 import { tableOf } from "../runtime/values.ts";
-import type { Native, Value } from "../runtime/values.ts";
-import { badArgument, int32At, stringAt } from "./arguments.ts";
+import type { NativeFunction, Value } from "../runtime/values.ts";
+import { badArgument, int32Argument, stringArgument } from "./arguments.ts";
 import type { Arguments } from "./arguments.ts";
 import { JsonDecoder } from "./json-decoder.ts";
 import type { DecoderSettings } from "./json-decoder.ts";
@@ -34,9 +34,9 @@ function defaults(): Settings {
   };
 }
 
-export function cjsonFields(settings = perRun(defaults)): Record<string, Value> {
+export function cjsonFields(settings = lazyPerRun(defaults)): Record<string, Value> {
   const configuring =
-    (...options: readonly Option[]): Native =>
+    (...options: readonly Option[]): NativeFunction =>
     (args) => {
       if (args.length > options.length)
         throw badArgument(options.length, "found too many arguments");
@@ -44,7 +44,7 @@ export function cjsonFields(settings = perRun(defaults)): Record<string, Value> 
     };
   return {
     encode: (args) => new JsonEncoder(settings()).encode(single(args)[0]),
-    decode: (args) => new JsonDecoder(stringAt(single(args), 0), settings()).decode(),
+    decode: (args) => new JsonDecoder(stringArgument(single(args), 0), settings()).decode(),
     encode_max_depth: configuring(integer("encodeDepth", 1)),
     decode_max_depth: configuring(integer("decodeDepth", 1)),
     encode_number_precision: configuring(integer("precision", 1, 14)),
@@ -57,7 +57,7 @@ export function cjsonFields(settings = perRun(defaults)): Record<string, Value> 
       integer("sparseSafe", 0),
     ),
     new: () => {
-      allocate(MODULE_BYTES);
+      chargeAllocation(MODULE_BYTES);
       const own = defaults();
       return tableOf(cjsonFields(() => own));
     },
@@ -74,7 +74,7 @@ function single(args: Arguments): Arguments {
 
 function integer(name: NameOf<number>, min: number, max = 2 ** 31 - 1): Option {
   return (settings, args, at) => {
-    const value = int32At(args, at, settings[name]);
+    const value = int32Argument(args, at, settings[name]);
     if (value >= min && value <= max) return (settings[name] = value);
     throw badArgument(0, `expected integer between ${min} and ${max}`);
   };
@@ -85,7 +85,7 @@ function toggle(name: NameOf<boolean | "null">): Option {
     const value = args[at];
     if (value === undefined) return settings[name];
     if (typeof value === "boolean") return (settings[name] = value);
-    const word = stringAt(args, at);
+    const word = stringArgument(args, at);
     if (word === "on" || word === "off") return (settings[name] = word === "on");
     if (word === "null" && name === "encodesInvalidNumbers") return (settings[name] = word);
     throw badArgument(at, `invalid option '${word}'`);

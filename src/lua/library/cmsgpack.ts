@@ -1,11 +1,11 @@
 /** The cmsgpack library: MessagePack without the types bin and ext, as in Redis. */
-import { spend } from "../runtime/meter.ts";
+import { chargeSteps } from "../runtime/meter.ts";
 import { checkKey } from "../runtime/operators.ts";
 import { libraryError } from "../runtime/state.ts";
 import { Table } from "../runtime/values.ts";
-import type { Results, Value } from "../runtime/values.ts";
-import { badArgument, int32At, stringAt, VALUES_MAX } from "./arguments.ts";
-import type { Functions } from "./arguments.ts";
+import type { CallResults, Value } from "../runtime/values.ts";
+import { badArgument, int32Argument, stringArgument, VALUES_MAX } from "./arguments.ts";
+import type { LibraryFunctions } from "./arguments.ts";
 import { substring, TextBuilder } from "./text-builder.ts";
 
 /** Deeper tables are packed as nil, which also ends cycles. */
@@ -13,20 +13,21 @@ const PACKED_DEPTH_MAX = 16;
 const VALUE_STEPS = 8;
 const scratch = Buffer.alloc(9);
 
-export const cmsgpackFunctions: Functions = {
+export const cmsgpackFunctions: LibraryFunctions = {
   pack: (args) => {
     if (args.length === 0) throw badArgument(-1, "MessagePack pack needs input.");
     const result = new TextBuilder();
     for (const value of args) pack(value, result, 0);
     return result.finish();
   },
-  unpack: (args) => unpack(stringAt(args, 0), 0, 0),
-  unpack_one: (args) => unpack(stringAt(args, 0), 1, int32At(args, 1, 0)),
-  unpack_limit: (args) => unpack(stringAt(args, 0), int32At(args, 1), int32At(args, 2, 0)),
+  unpack: (args) => unpack(stringArgument(args, 0), 0, 0),
+  unpack_one: (args) => unpack(stringArgument(args, 0), 1, int32Argument(args, 1, 0)),
+  unpack_limit: (args) =>
+    unpack(stringArgument(args, 0), int32Argument(args, 1), int32Argument(args, 2, 0)),
 };
 
 function pack(value: Value, result: TextBuilder, depth: number): void {
-  spend(VALUE_STEPS);
+  chargeSteps(VALUE_STEPS);
   if (typeof value === "number") result.add(packNumber(value));
   else if (typeof value === "boolean") result.add(value ? "\u00c3" : "\u00c2");
   else if (typeof value === "string") {
@@ -78,7 +79,7 @@ function packNumber(value: number): string {
 }
 
 /** With a limit or an offset, the first result is the next offset, or -1 at the end. */
-function unpack(data: string, limit: number, offset: number): Results {
+function unpack(data: string, limit: number, offset: number): CallResults {
   if (offset < 0 || limit < 0) {
     throw libraryError(`Invalid request to unpack with offset of ${offset} and limit of ${limit}.`);
   }
@@ -107,7 +108,7 @@ class Reader {
   }
 
   value(): Value {
-    spend(VALUE_STEPS);
+    chargeSteps(VALUE_STEPS);
     const tag = this.#data.charCodeAt(this.#skip(1));
     if (tag < 0x80) return tag;
     if (tag < 0x90) return this.#map(tag - 0x80);

@@ -1,17 +1,17 @@
 /** string.format(), with the results of C's printf(). */
-import { spend, spendBytes } from "../runtime/meter.ts";
+import { chargeSteps, chargeByteScan } from "../runtime/meter.ts";
 import {
-  beforeZero,
-  exponentForm,
-  fixedForm,
-  generalForm,
+  truncateAtNul,
+  formatExponential,
+  formatFixed,
+  formatGeneral,
   hasMinus,
   toInteger,
   toUnsigned,
   withoutTrailingZeros,
 } from "../runtime/numbers.ts";
 import { libraryError } from "../runtime/state.ts";
-import { badArgument, numberAt, stringAt } from "./arguments.ts";
+import { badArgument, numberArgument, stringArgument } from "./arguments.ts";
 import type { Arguments } from "./arguments.ts";
 import { TextBuilder } from "./text-builder.ts";
 
@@ -36,7 +36,7 @@ interface Directive {
 }
 
 export function format(args: Arguments): string {
-  const template = stringAt(args, 0);
+  const template = stringArgument(args, 0);
   const result = new TextBuilder();
   let from = 0;
   let argument = 0;
@@ -52,7 +52,7 @@ export function format(args: Arguments): string {
     const text = convert(directive, args, argument);
     const width = directive.type === "q" ? 0 : directive.width;
     const padded = directive.flags.includes("-") ? text.padEnd(width) : text.padStart(width);
-    result.add(directive.type === "c" ? beforeZero(padded) : padded);
+    result.add(directive.type === "c" ? truncateAtNul(padded) : padded);
     from = directive.end;
   }
   result.add(template.slice(from));
@@ -60,7 +60,7 @@ export function format(args: Arguments): string {
 }
 
 function readDirective(template: string, at: number): Directive {
-  spend(DIRECTIVE_STEPS);
+  chargeSteps(DIRECTIVE_STEPS);
   directiveSyntax.lastIndex = at;
   const [, flags = "", width, places, type = ""] = directiveSyntax.exec(template) ?? [];
   if (flags.length > 5) throw libraryError("invalid format (repeated flags)");
@@ -72,16 +72,16 @@ function readDirective(template: string, at: number): Directive {
 function convert(directive: Directive, args: Arguments, at: number): string {
   const { type, precision } = directive;
   if (type === "s") {
-    const text = stringAt(args, at);
-    spendBytes(text.length);
+    const text = stringArgument(args, at);
+    chargeByteScan(text.length);
     const isWhole = precision === undefined && text.length >= LONG_STRING_BYTES;
-    return isWhole ? text : beforeZero(text.slice(0, precision));
+    return isWhole ? text : truncateAtNul(text.slice(0, precision));
   }
-  if (/[diouxX]/.test(type)) return formatInteger(numberAt(args, at), directive);
-  if (/[eEfgG]/.test(type)) return formatFloat(numberAt(args, at), directive);
-  if (type === "q") return quote(stringAt(args, at));
-  if (type !== "c") throw libraryError(`invalid option '%${beforeZero(type)}' to 'format'`);
-  const code = numberAt(args, at);
+  if (/[diouxX]/.test(type)) return formatInteger(numberArgument(args, at), directive);
+  if (/[eEfgG]/.test(type)) return formatFloat(numberArgument(args, at), directive);
+  if (type === "q") return quote(stringArgument(args, at));
+  if (type !== "c") throw libraryError(`invalid option '%${truncateAtNul(type)}' to 'format'`);
+  const code = numberArgument(args, at);
   return String.fromCharCode(Math.abs(code) < 2 ** 31 ? code & 0xff : 0);
 }
 
@@ -125,8 +125,8 @@ function formatFloat(value: number, directive: Directive): string {
 
 function floatDigits(size: number, { type, flags, precision = 6 }: Directive): string {
   const isGeneral = type === "g" || type === "G";
-  const form = type === "f" ? fixedForm : exponentForm;
-  const digits = isGeneral ? generalForm(size, Math.max(precision, 1)) : form(size, precision);
+  const form = type === "f" ? formatFixed : formatExponential;
+  const digits = isGeneral ? formatGeneral(size, Math.max(precision, 1)) : form(size, precision);
   if (flags.includes("#")) return digits.includes(".") ? digits : digits.replace(/e|$/, ".$&");
   return isGeneral ? withoutTrailingZeros(digits) : digits;
 }

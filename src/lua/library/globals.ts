@@ -1,11 +1,11 @@
 /** The global variables: everything that a script can reach. All of it is read-only. */
 import { compile } from "../compiler/compile.ts";
-import { callBack, protect } from "../runtime/calls.ts";
-import { beforeZero, toText } from "../runtime/numbers.ts";
-import { libraryError, LuaError, state } from "../runtime/state.ts";
-import { firstOf, readOnlyTable } from "../runtime/values.ts";
-import type { Results, Table, Value } from "../runtime/values.ts";
-import { functionAt, stringAt } from "./arguments.ts";
+import { callFromLibrary, protectedCall } from "../runtime/calls.ts";
+import { truncateAtNul, toText } from "../runtime/numbers.ts";
+import { libraryError, LuaError, luaRunState } from "../runtime/state.ts";
+import { firstResult, readOnlyTable } from "../runtime/values.ts";
+import type { CallResults, Table, Value } from "../runtime/values.ts";
+import { functionArgument, stringArgument } from "./arguments.ts";
 import type { Arguments } from "./arguments.ts";
 import { baseFunctions } from "./base.ts";
 import { bitFunctions } from "./bit.ts";
@@ -33,21 +33,21 @@ const libraries = {
 
 /** Creates the globals table from the standard libraries and the host's variables. */
 export function createGlobals(ofHost: Readonly<Record<string, Value>>): Table {
-  state.stringMetatable ??= readOnlyTable({ __index: libraries.string });
-  const load = (read: () => string, name: string): Results => {
-    const outcome = protect(() => compile(read(), chunkName(name), globals));
+  luaRunState.stringMetatable ??= readOnlyTable({ __index: libraries.string });
+  const load = (read: () => string, name: string): CallResults => {
+    const outcome = protectedCall(() => compile(read(), chunkName(name), globals));
     return outcome instanceof LuaError ? [undefined, outcome.value] : outcome;
   };
   const globals: Table = strictTable({
     ...baseFunctions,
     ...libraries,
     loadstring: (args) => {
-      const source = stringAt(args, 0);
-      return load(() => source, stringAt(args, 1, source));
+      const source = stringArgument(args, 0);
+      return load(() => source, stringArgument(args, 1, source));
     },
     load: (args) => {
-      const reader = functionAt(args, 0);
-      return load(() => readPieces(reader), stringAt(args, 1, "=(load)"));
+      const reader = functionArgument(args, 0);
+      return load(() => readPieces(reader), stringArgument(args, 1, "=(load)"));
     },
     _VERSION: "Lua 5.1",
     ...ofHost,
@@ -63,7 +63,7 @@ export function strictTable(fields: Readonly<Record<string, Value>>): Table {
 }
 
 function unknownGlobal(args: Arguments): never {
-  const name = beforeZero(stringAt(args, 1));
+  const name = truncateAtNul(stringArgument(args, 1));
   throw libraryError(`Script attempted to access nonexistent global variable '${name}'`);
 }
 
@@ -76,7 +76,7 @@ function chunkName(name: string): string {
 function readPieces(reader: Value): string {
   const source = new TextBuilder();
   for (;;) {
-    const piece = toText(firstOf(callBack(reader, [])) ?? "");
+    const piece = toText(firstResult(callFromLibrary(reader, [])) ?? "");
     if (piece === undefined) throw libraryError("reader function must return a string");
     if (piece === "") return source.finish();
     source.add(piece);

@@ -1,6 +1,6 @@
 /** Implements cjson.decode(). Like cjson, it accepts hexadecimal numbers and raw line breaks. */
-import { spend } from "../runtime/meter.ts";
-import { beforeZero, readNumber } from "../runtime/numbers.ts";
+import { chargeSteps } from "../runtime/meter.ts";
+import { truncateAtNul, readNumber } from "../runtime/numbers.ts";
 import { libraryError } from "../runtime/state.ts";
 import { Table } from "../runtime/values.ts";
 import type { Value } from "../runtime/values.ts";
@@ -39,8 +39,8 @@ export class JsonDecoder {
     if (text.length >= 2 && (text[0] === "\0" || text[1] === "\0")) {
       throw libraryError("JSON parser does not support UTF-16 or UTF-32");
     }
-    spend(text.length >> 1);
-    this.#text = beforeZero(text);
+    chargeSteps(text.length >> 1);
+    this.#text = truncateAtNul(text);
     this.#settings = settings;
   }
 
@@ -85,7 +85,7 @@ export class JsonDecoder {
   }
 
   #next(): string {
-    spend(TOKEN_STEPS);
+    chargeSteps(TOKEN_STEPS);
     let first: string;
     do first = this.#text.charAt(this.#at++);
     while (first === " " || first === "\n" || first === "\t" || first === "\r");
@@ -101,7 +101,7 @@ export class JsonDecoder {
       this.#at = this.#start + String(value).length;
       return value === null ? "T_NULL" : "T_BOOLEAN";
     }
-    spend(3 * TOKEN_STEPS);
+    chargeSteps(3 * TOKEN_STEPS);
     const isLenient = this.#settings.decodesInvalidNumbers === true;
     if (!/^[-\d]/.test(rest) && !(isLenient && notJsonNumber.test(rest))) return "invalid token";
     const found = isLenient || !notJsonNumber.test(rest) ? readNumber(rest) : undefined;
@@ -138,7 +138,7 @@ export class JsonDecoder {
     const letter = this.#text[at + 1] ?? "?";
     this.#at = at + 2;
     if (letter !== "u") return '"\\/\b\f\n\r\t'['"\\/bfnrt'.indexOf(letter)];
-    spend(8 * TOKEN_STEPS);
+    chargeSteps(8 * TOKEN_STEPS);
     const [all, ...groups] = unicodeEscape.exec(this.#text.slice(at, at + 12)) ?? [];
     if (all === undefined) return undefined;
     this.#at = at + all.length;

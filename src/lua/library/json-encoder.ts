@@ -1,5 +1,5 @@
 /** cjson.encode(). Bytes above 127 are copied, whether or not they are UTF-8. */
-import { spend } from "../runtime/meter.ts";
+import { chargeSteps } from "../runtime/meter.ts";
 import { formatNumber } from "../runtime/numbers.ts";
 import { libraryError } from "../runtime/state.ts";
 import type { LuaError } from "../runtime/state.ts";
@@ -59,7 +59,7 @@ export class JsonEncoder {
   }
 
   #string(value: string): void {
-    spend(value.length >> 1);
+    chargeSteps(value.length >> 1);
     this.#text.add('"');
     let from = 0;
     for (let at = 0; at < value.length; at++) {

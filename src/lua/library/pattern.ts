@@ -2,8 +2,8 @@
  * A backtracking matcher for Lua patterns. All of its work is charged against the script's step
  * limit.
  */
-import { spend, spendBytes } from "../runtime/meter.ts";
-import { beforeZero, isSpace } from "../runtime/numbers.ts";
+import { chargeSteps, chargeByteScan } from "../runtime/meter.ts";
+import { truncateAtNul, isSpace } from "../runtime/numbers.ts";
 import { libraryError } from "../runtime/state.ts";
 import type { Value } from "../runtime/values.ts";
 import { substring } from "./text-builder.ts";
@@ -59,9 +59,9 @@ export class Matcher {
   #captures: Capture[] = [];
 
   constructor(text: string, pattern: string, mayAnchor = true) {
-    spendBytes(pattern.length);
+    chargeByteScan(pattern.length);
     this.#text = text;
-    this.#pattern = beforeZero(pattern);
+    this.#pattern = truncateAtNul(pattern);
     this.isAnchored = mayAnchor && pattern.startsWith("^");
   }
 
@@ -113,7 +113,7 @@ export class Matcher {
     const pattern = this.#pattern;
     let at = from;
     for (let item = firstItem; at !== NO_MATCH;) {
-      spend(2);
+      chargeSteps(2);
       if (item === pattern.length) break;
       const symbol = pattern[item];
       if (symbol === "(") return this.#open(at, item + 1);
@@ -187,7 +187,7 @@ export class Matcher {
     if (closer === undefined) throw libraryError("unbalanced pattern");
     if (text[from] !== opener) return NO_MATCH;
     for (let at = from + 1, level = 1; at < text.length; at++) {
-      spend(1);
+      chargeSteps(1);
       if (text[at] === closer) level--;
       else if (text[at] === opener) level++;
       if (level === 0) return at + 1;
@@ -206,7 +206,7 @@ export class Matcher {
     const { start = 0, end = "open" } = this.#captures[index] ?? {};
     if (end === "open") throw libraryError("invalid capture index");
     if (end === "position") return NO_MATCH;
-    spend(end - start);
+    chargeSteps(end - start);
     return this.#text.startsWith(this.#text.slice(start, end), at) ? at + end - start : NO_MATCH;
   }
 
@@ -219,7 +219,7 @@ export class Matcher {
     if (pattern[item] !== "[") return item + 1;
     // The first member may be "]".
     for (let end = pattern[item + 1] === "^" ? item + 2 : item + 1; end < pattern.length;) {
-      spend(1);
+      chargeSteps(1);
       end += pattern[end] === "%" ? 2 : 1;
       if (pattern[end] === "]") return end + 1;
     }
@@ -228,7 +228,7 @@ export class Matcher {
 
   #accepts(at: number, item: number, end: number): boolean {
     if (at >= this.#text.length) return false;
-    spend(end - item);
+    chargeSteps(end - item);
     const pattern = this.#pattern;
     const byte = this.#text.charCodeAt(at);
     if (pattern[item] === "%") return isInClass(byte, pattern.charCodeAt(item + 1));

@@ -1,13 +1,20 @@
 /** Lua's string library, in the C locale. */
-import { callBack } from "../runtime/calls.ts";
-import { allocate, spend, spendBytes } from "../runtime/meter.ts";
-import { beforeZero, toText } from "../runtime/numbers.ts";
-import { index, STRING_BYTES } from "../runtime/operators.ts";
+import { callFromLibrary } from "../runtime/calls.ts";
+import { chargeAllocation, chargeSteps, chargeByteScan } from "../runtime/meter.ts";
+import { truncateAtNul, toText } from "../runtime/numbers.ts";
+import { indexValue, STRING_BYTES } from "../runtime/operators.ts";
 import { libraryError } from "../runtime/state.ts";
-import { firstOf, isFunction, isTruthy, noValues, Table, typeName } from "../runtime/values.ts";
-import type { Results, Value } from "../runtime/values.ts";
-import { badArgument, functionAt, int32At, integerAt, stringAt, VALUES_MAX } from "./arguments.ts";
-import type { Arguments, Functions } from "./arguments.ts";
+import { firstResult, isFunction, isTruthy, noValues, Table, typeName } from "../runtime/values.ts";
+import type { CallResults, Value } from "../runtime/values.ts";
+import {
+  badArgument,
+  functionArgument,
+  int32Argument,
+  integerArgument,
+  stringArgument,
+  VALUES_MAX,
+} from "./arguments.ts";
+import type { Arguments, LibraryFunctions } from "./arguments.ts";
 import { format } from "./format.ts";
 import { isLower, isUpper, Matcher } from "./pattern.ts";
 import { bytesOf, substring, TextBuilder } from "./text-builder.ts";
@@ -18,11 +25,11 @@ const MATCHER_BYTES = 300;
  */
 const NEEDLE_BYTES_MAX = 16;
 
-export const stringFunctions: Functions = {
+export const stringFunctions: LibraryFunctions = {
   byte,
   char,
   dump: (args) => {
-    functionAt(args, 0);
+    functionArgument(args, 0);
     throw libraryError("unable to dump given function");
   },
   find,
@@ -30,26 +37,26 @@ export const stringFunctions: Functions = {
   gfind: gmatch,
   gmatch,
   gsub,
-  len: (args) => stringAt(args, 0).length,
-  lower: (args) => switchCase(stringAt(args, 0), isUpper),
+  len: (args) => stringArgument(args, 0).length,
+  lower: (args) => switchCase(stringArgument(args, 0), isUpper),
   match: (args) => {
-    const text = stringAt(args, 0);
-    const matcher = new Matcher(text, stringAt(args, 1));
+    const text = stringArgument(args, 0);
+    const matcher = new Matcher(text, stringArgument(args, 1));
     return matcher.search(searchStart(args, text)) ? matcher.capturesOrMatch() : undefined;
   },
   rep: (args) => {
-    const text = stringAt(args, 0);
-    const bytes = text.length * Math.max(0, int32At(args, 1));
-    allocate(10 * STRING_BYTES + bytes);
+    const text = stringArgument(args, 0);
+    const bytes = text.length * Math.max(0, int32Argument(args, 1));
+    chargeAllocation(10 * STRING_BYTES + bytes);
     return Buffer.alloc(bytes, text, "latin1").toString("latin1");
   },
-  reverse: (args) => Buffer.from(bytesOf(stringAt(args, 0)).toReversed()).toString("latin1"),
+  reverse: (args) => Buffer.from(bytesOf(stringArgument(args, 0)).toReversed()).toString("latin1"),
   sub: (args) => {
-    const text = stringAt(args, 0);
-    const start = Math.max(absolute(integerAt(args, 1), text), 1);
-    return substring(text, start - 1, absolute(integerAt(args, 2, -1), text));
+    const text = stringArgument(args, 0);
+    const start = Math.max(absolute(integerArgument(args, 1), text), 1);
+    return substring(text, start - 1, absolute(integerArgument(args, 2, -1), text));
   },
-  upper: (args) => switchCase(stringAt(args, 0), isLower),
+  upper: (args) => switchCase(stringArgument(args, 0), isLower),
 };
 
 /** Negative positions count from the end. */
@@ -58,27 +65,27 @@ function absolute(position: number, { length }: string): number {
 }
 
 function searchStart(args: Arguments, text: string): number {
-  return Math.min(Math.max(absolute(integerAt(args, 2, 1), text) - 1, 0), text.length);
+  return Math.min(Math.max(absolute(integerArgument(args, 2, 1), text) - 1, 0), text.length);
 }
 
-function byte(args: Arguments): Results {
-  const text = stringAt(args, 0);
-  const first = absolute(integerAt(args, 1, 1), text);
-  const end = Math.min(absolute(integerAt(args, 2, first), text), text.length);
+function byte(args: Arguments): CallResults {
+  const text = stringArgument(args, 0);
+  const first = absolute(integerArgument(args, 1, 1), text);
+  const end = Math.min(absolute(integerArgument(args, 2, first), text), text.length);
   const start = Math.max(first, 1) - 1;
   if (end - start + args.length > VALUES_MAX) {
     throw libraryError("stack overflow (string slice too long)");
   }
   const bytes: Value[] = [];
   for (let at = start; at < end; at++) bytes.push(text.charCodeAt(at));
-  spend(bytes.length);
+  chargeSteps(bytes.length);
   return bytes;
 }
 
-function char(args: Arguments): Results {
+function char(args: Arguments): CallResults {
   const text = new TextBuilder();
   for (let at = 0; at < args.length; at++) {
-    const code = int32At(args, at);
+    const code = int32Argument(args, at);
     if (code < 0 || code > 0xff) throw badArgument(at, "invalid value");
     text.add(String.fromCharCode(code));
   }
@@ -86,7 +93,7 @@ function char(args: Arguments): Results {
 }
 
 function switchCase(text: string, isAffected: (byte: number) => boolean): string {
-  spend(text.length);
+  chargeSteps(text.length);
   const bytes = bytesOf(text);
   for (let at = 0; at < bytes.length; at++) {
     const code = bytes[at] as number;
@@ -95,33 +102,33 @@ function switchCase(text: string, isAffected: (byte: number) => boolean): string
   return bytes.toString("latin1");
 }
 
-function find(args: Arguments): Results {
-  const text = stringAt(args, 0);
-  const pattern = stringAt(args, 1);
+function find(args: Arguments): CallResults {
+  const text = stringArgument(args, 0);
+  const pattern = stringArgument(args, 1);
   const from = searchStart(args, text);
-  spend(pattern.length);
-  if (isTruthy(args[3]) || !/[$%(*+\-.?[^]/.test(beforeZero(pattern))) {
+  chargeSteps(pattern.length);
+  if (isTruthy(args[3]) || !/[$%(*+\-.?[^]/.test(truncateAtNul(pattern))) {
     return findPlain(text, pattern, from);
   }
   const matcher = new Matcher(text, pattern);
   return matcher.search(from) ? [matcher.start + 1, matcher.end, ...matcher.captures()] : undefined;
 }
 
-function findPlain(text: string, needle: string, from: number): Results {
+function findPlain(text: string, needle: string, from: number): CallResults {
   const head = needle.slice(0, NEEDLE_BYTES_MAX);
   for (let at = from; ;) {
     const found = text.indexOf(head, at);
-    spendBytes((found < 0 ? text.length : found) - at);
+    chargeByteScan((found < 0 ? text.length : found) - at);
     if (found < 0) return undefined;
-    spend(needle.length);
+    chargeSteps(needle.length);
     if (text.startsWith(needle, found)) return [found + 1, found + needle.length];
     at = found + 1;
   }
 }
 
-function gmatch(args: Arguments): Results {
-  allocate(MATCHER_BYTES);
-  const matcher = new Matcher(stringAt(args, 0), stringAt(args, 1), false);
+function gmatch(args: Arguments): CallResults {
+  chargeAllocation(MATCHER_BYTES);
+  const matcher = new Matcher(stringArgument(args, 0), stringArgument(args, 1), false);
   let from = 0;
   return () => {
     if (!matcher.search(from)) return noValues;
@@ -130,10 +137,13 @@ function gmatch(args: Arguments): Results {
   };
 }
 
-function gsub(args: Arguments): Results {
-  const text = stringAt(args, 0);
-  const matcher = new Matcher(text, stringAt(args, 1));
-  const countMax = Math.min(int32At(args, 3, text.length + 1), matcher.isAnchored ? 1 : Infinity);
+function gsub(args: Arguments): CallResults {
+  const text = stringArgument(args, 0);
+  const matcher = new Matcher(text, stringArgument(args, 1));
+  const countMax = Math.min(
+    int32Argument(args, 3, text.length + 1),
+    matcher.isAnchored ? 1 : Infinity,
+  );
   const template = toText(args[2]);
   if (template === undefined && !isFunction(args[2]) && !(args[2] instanceof Table)) {
     throw badArgument(2, "string/function/table expected");
@@ -154,8 +164,8 @@ function gsub(args: Arguments): Results {
 
 function replacementFrom(source: Value, matcher: Matcher): string {
   const value = isFunction(source)
-    ? firstOf(callBack(source, matcher.capturesOrMatch()))
-    : index(source, matcher.capture(0));
+    ? firstResult(callFromLibrary(source, matcher.capturesOrMatch()))
+    : indexValue(source, matcher.capture(0));
   const text = isTruthy(value) ? toText(value) : matcher.matched;
   if (text === undefined) throw libraryError(`invalid replacement value (a ${typeName(value)})`);
   return text;

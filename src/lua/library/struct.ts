@@ -1,10 +1,16 @@
 /** The struct library: binary records, with the sizes of a 64-bit little-endian machine. */
-import { spend, spendBytes } from "../runtime/meter.ts";
-import { beforeZero, toNumber, toUnsigned } from "../runtime/numbers.ts";
+import { chargeSteps, chargeByteScan } from "../runtime/meter.ts";
+import { truncateAtNul, toNumber, toUnsigned } from "../runtime/numbers.ts";
 import { libraryError } from "../runtime/state.ts";
-import type { Results, Value } from "../runtime/values.ts";
-import { badArgument, integerAt, numberAt, stringAt, VALUES_MAX } from "./arguments.ts";
-import type { Arguments, Functions } from "./arguments.ts";
+import type { CallResults, Value } from "../runtime/values.ts";
+import {
+  badArgument,
+  integerArgument,
+  numberArgument,
+  stringArgument,
+  VALUES_MAX,
+} from "./arguments.ts";
+import type { Arguments, LibraryFunctions } from "./arguments.ts";
 import { bytesOf, substring, TextBuilder } from "./text-builder.ts";
 
 const FIELD_STEPS = 40;
@@ -22,14 +28,14 @@ interface Field {
   readonly isLittleEndian: boolean;
 }
 
-export const structFunctions: Functions = { pack, unpack, size: sizeOf };
+export const structFunctions: LibraryFunctions = { pack, unpack, size: sizeOf };
 
 function* fieldsOf(layout: string, { skipsUnknownLetters = false } = {}): Iterable<Field> {
   let isLittleEndian = true;
   let alignmentMax = 1;
-  spend(layout.length);
-  for (const [option] of beforeZero(layout).matchAll(/[iIc!]\d*|./gs)) {
-    spend(FIELD_STEPS);
+  chargeSteps(layout.length);
+  for (const [option] of truncateAtNul(layout).matchAll(/[iIc!]\d*|./gs)) {
+    chargeSteps(FIELD_STEPS);
     const type = option.charAt(0);
     const size = option.length > 1 ? Number(option.slice(1)) : sizes.get(type);
     if (size === undefined && skipsUnknownLetters && /[a-z\d]/i.test(type)) continue;
@@ -53,9 +59,9 @@ function paddingAt(offset: number, { alignment }: Field): number {
   return (alignment - (offset & (alignment - 1))) & (alignment - 1);
 }
 
-function sizeOf(args: Arguments): Results {
+function sizeOf(args: Arguments): CallResults {
   let total = 0;
-  for (const field of fieldsOf(stringAt(args, 0), { skipsUnknownLetters: true })) {
+  for (const field of fieldsOf(stringArgument(args, 0), { skipsUnknownLetters: true })) {
     if (field.type === "s") throw badArgument(0, "option 's' has no fixed size");
     if (field.type === "c" && field.size === 0) {
       throw badArgument(0, "option 'c0' has no fixed size");
@@ -65,8 +71,8 @@ function sizeOf(args: Arguments): Results {
   return total;
 }
 
-function pack(args: Value[]): Results {
-  const fields = fieldsOf(stringAt(args, 0));
+function pack(args: Value[]): CallResults {
+  const fields = fieldsOf(stringArgument(args, 0));
   const result = new TextBuilder();
   // Redis reports a missing value as nil.
   args.push(undefined);
@@ -75,12 +81,12 @@ function pack(args: Value[]): Results {
     const { type, size } = field;
     result.add("\0".repeat(paddingAt(result.length, field)));
     if (type === "x") result.add("\0");
-    else if (type === "s") result.add(`${stringAt(args, at++)}\0`);
+    else if (type === "s") result.add(`${stringArgument(args, at++)}\0`);
     else if (type === "c") {
-      const text = stringAt(args, at++);
+      const text = stringArgument(args, at++);
       if (text.length < size) throw badArgument(at, "string too short");
       result.add(size === 0 ? text : text.slice(0, size));
-    } else result.add(packNumber(numberAt(args, at++), field));
+    } else result.add(packNumber(numberArgument(args, at++), field));
   }
   return result.finish();
 }
@@ -106,10 +112,10 @@ function unpackNumber(packed: string, field: Field): number {
   return Number(isSigned ? BigInt.asIntN(8 * Math.min(field.size, 8), bits) : bits);
 }
 
-function unpack(args: Arguments): Results {
-  const layout = stringAt(args, 0);
-  const data = stringAt(args, 1);
-  let at = integerAt(args, 2, 1) - 1;
+function unpack(args: Arguments): CallResults {
+  const layout = stringArgument(args, 0);
+  const data = stringArgument(args, 1);
+  let at = integerArgument(args, 2, 1) - 1;
   if (at < 0) throw badArgument(2, "offset must be 1 or greater");
   const take = (size: number): string => {
     if (size < 0 || !(at + size <= data.length)) throw badArgument(1, "data string too short");
@@ -124,7 +130,7 @@ function unpack(args: Arguments): Results {
     const bytes = take(field.size);
     if (field.type === "s") {
       const end = data.indexOf("\0", at);
-      spendBytes((end < 0 ? data.length : end) - at);
+      chargeByteScan((end < 0 ? data.length : end) - at);
       if (end < 0) throw libraryError("unfinished string in data");
       values.push(take(end + 1 - at).slice(0, -1));
     } else if (field.type === "c" && field.size === 0) {

@@ -1,5 +1,5 @@
 /** Builds a string from parts, within the limits of the run. */
-import { allocate, spend } from "../runtime/meter.ts";
+import { chargeAllocation, chargeSteps } from "../runtime/meter.ts";
 import { STRING_BYTES } from "../runtime/operators.ts";
 
 export class TextBuilder {
@@ -7,25 +7,25 @@ export class TextBuilder {
   readonly #parts: string[] = [];
 
   add(part: string): void {
-    spend(3);
-    allocate(STRING_BYTES + part.length);
+    chargeSteps(3);
+    chargeAllocation(STRING_BYTES + part.length);
     this.length += part.length;
     this.#parts.push(part);
   }
 
   finish(): string {
-    allocate(STRING_BYTES + this.length);
+    chargeAllocation(STRING_BYTES + this.length);
     return this.#parts.join("");
   }
 }
 
 /** V8 shares the bytes of a substring with the original. */
 export function substring(text: string, start: number, end: number): string {
-  allocate(STRING_BYTES);
+  chargeAllocation(STRING_BYTES);
   return text.slice(start, end);
 }
 
 export function bytesOf(text: string): Buffer {
-  allocate(10 * STRING_BYTES + text.length);
+  chargeAllocation(10 * STRING_BYTES + text.length);
   return Buffer.from(text, "latin1");
 }

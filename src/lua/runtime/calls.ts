@@ -1,9 +1,9 @@
 /** Calls of functions. Tail calls of closures run in a loop and take no stack. */
-import { LimitExceeded, meter, spend } from "./meter.ts";
-import { errorAt, LuaError, state } from "./state.ts";
-import type { Site } from "./state.ts";
+import { LimitExceeded, meter, chargeSteps } from "./meter.ts";
+import { errorAt, LuaError, luaRunState } from "./state.ts";
+import type { SourceLocation } from "./state.ts";
 import { Closure, isFunction, noValues, Table, typeName } from "./values.ts";
-import type { Frame, Results, Value } from "./values.ts";
+import type { Frame, CallResults, Value } from "./values.ts";
 
 const CALL_STEPS = 4;
 /**
@@ -14,7 +14,7 @@ const LIBRARY_NESTING = 30;
 
 export function metatableOf(value: Value): Table | undefined {
   if (value instanceof Table) return value.metatable;
-  return typeof value === "string" ? state.stringMetatable : undefined;
+  return typeof value === "string" ? luaRunState.stringMetatable : undefined;
 }
 
 export function metamethod(value: Value, name: string): Value {
@@ -22,16 +22,20 @@ export function metamethod(value: Value, name: string): Value {
 }
 
 /** Describes an operand for an error message, as in "local 'x' (a nil value)". */
-export function describeOperand(value: Value, site: Site | undefined, operand = 0): string {
+export function describeOperand(
+  value: Value,
+  site: SourceLocation | undefined,
+  operand = 0,
+): string {
   const origin = site?.operands[operand];
   const type = `a ${typeName(value)} value`;
   return origin === undefined ? type : `${origin.kind} '${origin.name}' (${type})`;
 }
 
 /** Calls a function, or a value with a __call metamethod. The callee may modify `args`. */
-export function call(callee: Value, args: Value[], site?: Site): Results {
+export function call(callee: Value, args: Value[], site?: SourceLocation): CallResults {
   if (typeof callee === "function") {
-    state.site = site;
+    luaRunState.site = site;
     return callee(args);
   }
   if (callee instanceof Closure) return callClosure(callee, args, site);
@@ -41,44 +45,48 @@ export function call(callee: Value, args: Value[], site?: Site): Results {
 }
 
 /** Calls a Lua value from inside a library function, accounting for the extra depth and stack. */
-export function callBack(callee: Value, args: Value[]): Results {
-  const { site } = state;
-  spend(CALL_STEPS + args.length);
+export function callFromLibrary(callee: Value, args: Value[]): CallResults {
+  const { site } = luaRunState;
+  chargeSteps(CALL_STEPS + args.length);
   enter(site);
   meter.nesting += LIBRARY_NESTING;
   const results = call(callee, args);
   meter.nesting -= LIBRARY_NESTING;
   meter.depth--;
-  state.site = site;
+  luaRunState.site = site;
   return results;
 }
 
 /** Returns a Lua error instead of throwing it. Limits and errors of the host pass through. */
-export function protect<T>(work: () => T): T | LuaError {
+export function protectedCall<T>(work: () => T): T | LuaError {
   const { depth, nesting } = meter;
-  const { site } = state;
+  const { site } = luaRunState;
   try {
     return work();
   } catch (error) {
     if (!(error instanceof LuaError)) throw error;
     meter.depth = depth;
     meter.nesting = nesting;
-    state.site = site;
+    luaRunState.site = site;
     return error;
   }
 }
 
-function enter(site: Site | undefined): void {
+function enter(site: SourceLocation | undefined): void {
   if (meter.depth >= meter.depthMax) throw new LimitExceeded("depth");
-  state.callers[meter.depth++] = site;
+  luaRunState.callers[meter.depth++] = site;
 }
 
-function callClosure(first: Closure, firstArgs: Value[], site: Site | undefined): Results {
+function callClosure(
+  first: Closure,
+  firstArgs: Value[],
+  site: SourceLocation | undefined,
+): CallResults {
   const { nesting } = meter;
   enter(site);
   for (let closure = first, args = firstArgs; ;) {
     const { code, upvalues } = closure;
-    spend(CALL_STEPS + (code.slots >> 2));
+    chargeSteps(CALL_STEPS + (code.slots >> 2));
     meter.nesting = nesting + code.nesting;
     const slots = new Array<Value>(code.slots);
     const given = Math.min(code.parameters, args.length);
@@ -93,6 +101,6 @@ function callClosure(first: Closure, firstArgs: Value[], site: Site | undefined)
     }
     closure = frame.tailCallee;
     args = frame.results as Value[];
-    state.callers[meter.depth - 1] = undefined;
+    luaRunState.callers[meter.depth - 1] = undefined;
   }
 }

@@ -18,7 +18,7 @@ export interface Limits {
   readonly timeMs: number;
 }
 
-export interface Gauges {
+export interface ResourceGauges {
   monotonicMs(): number;
   heapBytes(): number;
 }
@@ -46,7 +46,7 @@ const stackFiller: readonly number[] = new Array<number>(20 * 1024).fill(0);
 
 interface Run {
   readonly limits: Limits;
-  readonly gauges: Gauges;
+  readonly gauges: ResourceGauges;
   readonly deadline: number;
   /** The remaining step budget, excluding the current slice. */
   steps: number;
@@ -67,7 +67,7 @@ export const meter = {
 let current: Run | undefined;
 
 /** Runs `work` under the given limits. Throws LimitExceeded if it exceeds one. */
-export function metered<T>(limits: Limits, gauges: Gauges, work: () => T): T {
+export function runWithLimits<T>(limits: Limits, gauges: ResourceGauges, work: () => T): T {
   assert(current === undefined, "Scripts must not be nested");
   meter.slice = Math.min(limits.steps, SLICE_STEPS);
   meter.allocatedBytes = meter.depth = meter.nesting = 0;
@@ -87,24 +87,24 @@ export function isStackOverflow(error: unknown): boolean {
   return isError(error) && error.name === "RangeError" && error.message.includes("call stack");
 }
 
-export function spend(steps: number): void {
+export function chargeSteps(steps: number): void {
   if ((meter.slice -= steps) < 0) nextSlice(0);
 }
 
 /** Charges the steps for one pass of native code over `bytes` bytes. */
-export function spendBytes(bytes: number): void {
-  spend((bytes / BYTES_PER_STEP) | 0);
+export function chargeByteScan(bytes: number): void {
+  chargeSteps((bytes / BYTES_PER_STEP) | 0);
 }
 
 /** Charges an allocation against the run's limits. Call this before allocating. */
-export function allocate(bytes: number): void {
+export function chargeAllocation(bytes: number): void {
   if (bytes > ALLOCATION_BYTES_MAX) throw new LimitExceeded("memoryBytes");
   meter.allocatedBytes += bytes;
   if ((meter.slice -= (bytes / BYTES_PER_STEP) | 0) < 0) nextSlice(bytes);
 }
 
 /** Throws if the deadline has passed. Use it after work in the host, which steps do not measure. */
-export function checkTime(): void {
+export function checkDeadline(): void {
   if (current !== undefined && current.gauges.monotonicMs() > current.deadline) {
     throw new LimitExceeded("timeMs");
   }
@@ -127,7 +127,7 @@ function nextSlice(neededBytes: number): void {
   if (run.steps < 0) throw new LimitExceeded("steps");
   meter.slice = Math.min(run.steps, SLICE_STEPS);
   run.steps -= meter.slice;
-  checkTime();
+  checkDeadline();
 }
 
 function checkMemory(run: Run, neededBytes: number): void {

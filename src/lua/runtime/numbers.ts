@@ -1,5 +1,5 @@
 /** Conversions between numbers and text, with the results of C's strtod() and printf(). */
-import { spend } from "./meter.ts";
+import { chargeSteps } from "./meter.ts";
 import type { Value } from "./values.ts";
 
 const CONVERSION_STEPS = 10;
@@ -28,7 +28,7 @@ export function isSpace(byte: number): boolean {
 }
 
 /** Returns the text before the first NUL byte, which is all that C string functions would see. */
-export function beforeZero(text: string): string {
+export function truncateAtNul(text: string): string {
   const end = text.indexOf("\0");
   return end < 0 ? text : text.slice(0, end);
 }
@@ -45,10 +45,10 @@ export function trimSpace(text: string): string {
 export function toNumber(value: Value): number | undefined {
   if (typeof value === "number") return value;
   if (typeof value !== "string") return undefined;
-  spend(CONVERSION_STEPS + value.length);
+  chargeSteps(CONVERSION_STEPS + value.length);
   const plain = shortInteger(value);
   if (plain !== undefined) return plain;
-  const text = trimSpace(beforeZero(value));
+  const text = trimSpace(truncateAtNul(value));
   const found = readNumber(text);
   return found?.[1] === text.length ? found[0] : undefined;
 }
@@ -91,7 +91,7 @@ export function hasMinus(value: number): boolean {
 
 /** Formats a number like printf's %.{precision}g. */
 export function formatNumber(value: number, precision: number): string {
-  spend(CONVERSION_STEPS);
+  chargeSteps(CONVERSION_STEPS);
   const size = Math.abs(value);
   const sign = hasMinus(value) ? "-" : "";
   if (Number.isSafeInteger(size)) {
@@ -99,12 +99,12 @@ export function formatNumber(value: number, precision: number): string {
     if (digits.length <= precision) return sign + digits;
   }
   if (!Number.isFinite(size)) return sign + (size > 0 ? "inf" : "nan");
-  return sign + withoutTrailingZeros(generalForm(size, precision));
+  return sign + withoutTrailingZeros(formatGeneral(size, precision));
 }
 
 /** Formats a finite, non-negative number like printf's %g, but keeps trailing zeros. */
-export function generalForm(size: number, precision: number): string {
-  const text = exponentForm(size, precision - 1);
+export function formatGeneral(size: number, precision: number): string {
+  const text = formatExponential(size, precision - 1);
   const exponent = Number(text.slice(text.indexOf("e") + 1));
   if (exponent < -4 || exponent >= precision) return text;
   const digits = text.slice(0, text.indexOf("e")).replace(".", "");
@@ -118,16 +118,16 @@ export function withoutTrailingZeros(text: string): string {
 }
 
 /** Formats a finite, non-negative number like printf's %e. */
-export function exponentForm(size: number, places: number): string {
-  spend(10 * CONVERSION_STEPS);
+export function formatExponential(size: number, places: number): string {
+  chargeSteps(10 * CONVERSION_STEPS);
   const [digits = "", exponent = ""] = size.toExponential(places).split("e");
   const rounded = tieToEven(digits, size, places - Number(exponent));
   return `${rounded}e${exponent.charAt(0)}${exponent.slice(1).padStart(2, "0")}`;
 }
 
 /** Formats a finite, non-negative number like printf's %f. */
-export function fixedForm(size: number, places: number): string {
-  spend(10 * CONVERSION_STEPS);
+export function formatFixed(size: number, places: number): string {
+  chargeSteps(10 * CONVERSION_STEPS);
   if (size < 1e21) return tieToEven(size.toFixed(places), size, places);
   return String(BigInt(size)) + (0).toFixed(places).slice(1);
 }

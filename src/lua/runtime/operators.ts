@@ -2,12 +2,12 @@
  * Implements Lua's operators with their coercions, metamethods and errors. `site` is the source
  * location for errors, and is omitted when a library function is the caller.
  */
-import { call, callBack, describeOperand, metamethod } from "./calls.ts";
-import { allocate, spend, spendBytes } from "./meter.ts";
+import { call, callFromLibrary, describeOperand, metamethod } from "./calls.ts";
+import { chargeAllocation, chargeSteps, chargeByteScan } from "./meter.ts";
 import { toNumber, toText } from "./numbers.ts";
 import { errorAt } from "./state.ts";
-import type { LuaError, Site } from "./state.ts";
-import { firstOf, isFunction, isTruthy, Table, typeName } from "./values.ts";
+import type { LuaError, SourceLocation } from "./state.ts";
+import { firstResult, isFunction, isTruthy, Table, typeName } from "./values.ts";
 import type { Value } from "./values.ts";
 
 const METATABLE_CHAIN_MAX = 100;
@@ -19,28 +19,28 @@ export const STRING_BYTES = 32;
 const LAZY_BYTES_MAX = 256;
 export const readOnlyMessage = "Attempt to modify a readonly table";
 
-type Binary<T> = (left: Value, right: Value, site?: Site) => T;
+type Binary<T> = (left: Value, right: Value, site?: SourceLocation) => T;
 
-function callHandler(handler: Value, args: Value[], site: Site | undefined): Value {
-  if (site === undefined) return firstOf(callBack(handler, args));
-  return firstOf(call(handler, args, isFunction(handler) ? site : unnamed(site)));
+function callHandler(handler: Value, args: Value[], site: SourceLocation | undefined): Value {
+  if (site === undefined) return firstResult(callFromLibrary(handler, args));
+  return firstResult(call(handler, args, isFunction(handler) ? site : unnamed(site)));
 }
 
-function unnamed(site: Site | undefined): Site | undefined {
+function unnamed(site: SourceLocation | undefined): SourceLocation | undefined {
   return site && { chunk: site.chunk, line: site.line, operands: [] };
 }
 
-function notIndexable(value: Value, site: Site | undefined): LuaError {
+function notIndexable(value: Value, site: SourceLocation | undefined): LuaError {
   return errorAt(site, `attempt to index ${describeOperand(value, site)}`);
 }
 
-export function index(base: Value, key: Value, site?: Site): Value {
+export function indexValue(base: Value, key: Value, site?: SourceLocation): Value {
   for (let object = base, hops = 0; hops < METATABLE_CHAIN_MAX; hops++) {
     if (object instanceof Table) {
       const value = object.get(key);
       if (value !== undefined || object.metatable === undefined) return value;
     }
-    spend(2);
+    chargeSteps(2);
     const handler = metamethod(object, "__index");
     if (isFunction(handler)) return callHandler(handler, [object, key], site);
     if (handler === undefined) {
@@ -52,13 +52,15 @@ export function index(base: Value, key: Value, site?: Site): Value {
   throw errorAt(site, "loop in gettable");
 }
 
-export function checkKey(key: Value, site?: Site): void {
+export function checkKey(key: Value, site?: SourceLocation): void {
   if (key === undefined) throw errorAt(site, "table index is nil");
   if (Number.isNaN(key)) throw errorAt(site, "table index is NaN");
 }
 
 /** Returns a function that performs `base[key] = value` and reports errors at `site`. */
-export function assignerAt(site: Site): (base: Value, key: Value, value: Value) => unknown {
+export function createFieldAssigner(
+  site: SourceLocation,
+): (base: Value, key: Value, value: Value) => unknown {
   return (base, key, value) => {
     for (let object = base, hops = 0; hops < METATABLE_CHAIN_MAX; hops++) {
       const handler = metamethod(object, "__newindex");
@@ -69,7 +71,7 @@ export function assignerAt(site: Site): (base: Value, key: Value, value: Value) 
       }
       if (handler === undefined) throw notIndexable(object, hops === 0 ? site : unnamed(site));
       if (isFunction(handler)) return callHandler(handler, [object, key, value], site);
-      spend(2);
+      chargeSteps(2);
       object = handler;
     }
     throw errorAt(site, "loop in settable");
@@ -101,18 +103,18 @@ export const subtract = arithmetic("__sub", (a, b) => a - b);
 export const multiply = arithmetic("__mul", (a, b) => a * b);
 export const divide = arithmetic("__div", (a, b) => a / b);
 export const modulo = arithmetic("__mod", (a, b) => a - Math.floor(a / b) * b);
-export const raise = arithmetic("__pow", power);
+export const exponentiate = arithmetic("__pow", power);
 /**
  * Implements unary minus. The operand is passed twice, as Lua passes it to the __unm metamethod.
  */
 export const negate = arithmetic("__unm", (a) => -a);
 
-export function concatenate(left: Value, right: Value, site: Site): Value {
+export function concatenate(left: Value, right: Value, site: SourceLocation): Value {
   const a = toText(left);
   const b = toText(right);
   if (a !== undefined && b !== undefined) {
     const bytes = a.length + b.length;
-    allocate(STRING_BYTES + bytes);
+    chargeAllocation(STRING_BYTES + bytes);
     return bytes <= LAZY_BYTES_MAX ? a + b : [a, b].join("");
   }
   const handler = metamethod(left, "__concat") ?? metamethod(right, "__concat");
@@ -121,28 +123,28 @@ export function concatenate(left: Value, right: Value, site: Site): Value {
   throw errorAt(site, `attempt to concatenate ${culprit}`);
 }
 
-export function lengthOf(value: Value, site: Site): number {
+export function lengthOf(value: Value, site: SourceLocation): number {
   if (typeof value === "string" || value instanceof Table) return value.length;
   throw errorAt(site, `attempt to get length of ${describeOperand(value, site)}`);
 }
 
 export function rawEquals(left: Value, right: Value): boolean {
   if (typeof left === "string" && typeof right === "string" && left.length === right.length) {
-    spendBytes(left.length);
+    chargeByteScan(left.length);
   }
   return left === right;
 }
 
-export function equals(left: Value, right: Value, site: Site): boolean {
+export function equals(left: Value, right: Value, site: SourceLocation): boolean {
   if (!(left instanceof Table) || left === right) return rawEquals(left, right);
   const handler = sharedHandler(left, right, "__eq");
   return handler !== undefined && isTruthy(callHandler(handler, [left, right], site));
 }
 
-export function isLess(left: Value, right: Value, site?: Site): boolean {
+export function isLess(left: Value, right: Value, site?: SourceLocation): boolean {
   if (typeof left === "number" && typeof right === "number") return left < right;
   if (typeof left === "string" && typeof right === "string") {
-    spendBytes(Math.min(left.length, right.length));
+    chargeByteScan(Math.min(left.length, right.length));
     return left < right;
   }
   const handler = sharedHandler(left, right, "__lt");
@@ -150,7 +152,7 @@ export function isLess(left: Value, right: Value, site?: Site): boolean {
   return isTruthy(callHandler(handler, [left, right], site));
 }
 
-export function isAtMost(left: Value, right: Value, site: Site): boolean {
+export function isAtMost(left: Value, right: Value, site: SourceLocation): boolean {
   if (typeof left === "number" && typeof right === "number") return left <= right;
   if (typeof left === "string" && typeof right === "string") return !isLess(right, left);
   const handler = sharedHandler(left, right, "__le");
@@ -164,7 +166,7 @@ function sharedHandler(left: Value, right: Value, event: string): Value {
   return handler === metamethod(right, event) ? handler : undefined;
 }
 
-function notComparable(left: Value, right: Value, site: Site | undefined): LuaError {
+function notComparable(left: Value, right: Value, site: SourceLocation | undefined): LuaError {
   const a = typeName(left);
   const b = typeName(right);
   return errorAt(site, `attempt to compare ${a === b ? `two ${a} values` : `${a} with ${b}`}`);

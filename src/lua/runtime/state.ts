@@ -1,6 +1,6 @@
 /** The state of the running script, and Lua errors, which take their position from it. */
-import { allocate, meter, metered, spend } from "./meter.ts";
-import type { Gauges, Limits } from "./meter.ts";
+import { chargeAllocation, meter, runWithLimits, chargeSteps } from "./meter.ts";
+import type { ResourceGauges, Limits } from "./meter.ts";
 import type { Table, Value } from "./values.ts";
 
 /**
@@ -9,16 +9,16 @@ import type { Table, Value } from "./values.ts";
 const ERROR_STEPS = 300;
 
 /** The variable or field that a value came from, for error messages such as "local 'x'". */
-export interface Origin {
+export interface OperandOrigin {
   readonly kind: "local" | "upvalue" | "global" | "field" | "method";
   readonly name: string;
 }
 
 /** The source location of an operation and the origins of its operands, for error messages. */
-export interface Site {
+export interface SourceLocation {
   readonly chunk: string;
   readonly line: number;
-  readonly operands: readonly (Origin | undefined)[];
+  readonly operands: readonly (OperandOrigin | undefined)[];
 }
 
 interface State {
@@ -26,15 +26,15 @@ interface State {
    * The call site of the running library function, or undefined if another library function called
    * it.
    */
-  site: Site | undefined;
+  site: SourceLocation | undefined;
   /** The call site of each active function. Only the first `meter.depth` entries are valid. */
-  readonly callers: (Site | undefined)[];
+  readonly callers: (SourceLocation | undefined)[];
   stringMetatable: Table | undefined;
   seed: number;
   locals: Map<unknown, unknown> | undefined;
 }
 
-export const state: State = {
+export const luaRunState: State = {
   site: undefined,
   callers: [],
   stringMetatable: undefined,
@@ -44,7 +44,7 @@ export const state: State = {
 
 export interface RunOptions {
   readonly limits: Limits;
-  readonly gauges: Gauges;
+  readonly gauges: ResourceGauges;
   /** The seed for math.random(). */
   readonly seed: number;
 }
@@ -54,18 +54,18 @@ export interface RunOptions {
  * LuaError or LimitExceeded.
  */
 export function runLua<T>({ limits, gauges, seed }: RunOptions, work: () => T): T {
-  state.seed = seed;
+  luaRunState.seed = seed;
   try {
-    return metered(limits, gauges, work);
+    return runWithLimits(limits, gauges, work);
   } finally {
-    state.site = state.locals = undefined;
+    luaRunState.site = luaRunState.locals = undefined;
   }
 }
 
 /** State of a library that is created on first use in each run, so that runs share nothing. */
-export function perRun<T>(create: () => T): () => T {
+export function lazyPerRun<T>(create: () => T): () => T {
   return () => {
-    const locals = (state.locals ??= new Map());
+    const locals = (luaRunState.locals ??= new Map());
     if (!locals.has(create)) locals.set(create, create());
     return locals.get(create) as T;
   };
@@ -77,25 +77,25 @@ export function perRun<T>(create: () => T): () => T {
 export class LuaError {
   readonly value: Value;
   /** The innermost position in Lua code. */
-  readonly site: Site | undefined;
+  readonly site: SourceLocation | undefined;
 
-  constructor(value: Value, site = state.site) {
-    spend(ERROR_STEPS);
+  constructor(value: Value, site = luaRunState.site) {
+    chargeSteps(ERROR_STEPS);
     this.value = value;
-    this.site = site ?? state.callers.findLast((each, at) => at < meter.depth && each);
+    this.site = site ?? luaRunState.callers.findLast((each, at) => at < meter.depth && each);
   }
 }
 
-export function withPosition(message: string, site: Site | undefined): string {
-  allocate(message.length);
+export function withPosition(message: string, site: SourceLocation | undefined): string {
+  chargeAllocation(message.length);
   return site === undefined ? message : [site.chunk, ":", site.line, ": ", message].join("");
 }
 
-export function errorAt(site: Site | undefined, message: string): LuaError {
+export function errorAt(site: SourceLocation | undefined, message: string): LuaError {
   return new LuaError(withPosition(message, site), site);
 }
 
 /** Returns an error of a library function, at the position of its call. */
 export function libraryError(message: string): LuaError {
-  return errorAt(state.site, message);
+  return errorAt(luaRunState.site, message);
 }

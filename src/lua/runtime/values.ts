@@ -8,13 +8,13 @@
  *
  * Keys of tables are never names of JavaScript properties, so a script cannot reach a prototype.
  */
-import { allocate, spend, spendBytes } from "./meter.ts";
+import { chargeAllocation, chargeSteps, chargeByteScan } from "./meter.ts";
 
-export type Value = undefined | null | boolean | number | string | Table | Closure | Native;
+export type Value = undefined | null | boolean | number | string | Table | Closure | NativeFunction;
 /** The return values of a call. A single value need not be wrapped in an array. */
-export type Results = Value | readonly Value[];
+export type CallResults = Value | readonly Value[];
 /** A Lua function implemented in JavaScript. It may modify `args`. */
-export type Native = (args: Value[]) => Results;
+export type NativeFunction = (args: Value[]) => CallResults;
 
 export const noValues: readonly Value[] = [];
 /** The estimated memory of one array element, including spare capacity and a boxed number. */
@@ -25,17 +25,17 @@ const ENTRY_BYTES = 80;
 const SCANNED_KEYS_MAX = 8;
 
 /** A local variable that an inner function uses. */
-export interface Cell {
+export interface UpvalueCell {
   value: Value;
 }
 
 /** An active call of a closure. */
 export interface Frame {
-  readonly slots: (Value | Cell)[];
-  readonly upvalues: readonly Cell[];
+  readonly slots: (Value | UpvalueCell)[];
+  readonly upvalues: readonly UpvalueCell[];
   readonly varargs: readonly Value[];
   /** The call's return values, or the arguments for `tailCallee`. */
-  results: Results;
+  results: CallResults;
   tailCallee: Closure | undefined;
 }
 
@@ -51,9 +51,9 @@ export interface Prototype {
 
 export class Closure {
   readonly code: Prototype;
-  readonly upvalues: readonly Cell[];
+  readonly upvalues: readonly UpvalueCell[];
 
-  constructor(code: Prototype, upvalues: readonly Cell[]) {
+  constructor(code: Prototype, upvalues: readonly UpvalueCell[]) {
     this.code = code;
     this.upvalues = upvalues;
   }
@@ -78,7 +78,7 @@ export class Table {
   #removed = 0;
 
   constructor(items: Value[] = []) {
-    allocate(TABLE_BYTES + VALUE_BYTES * items.length);
+    chargeAllocation(TABLE_BYTES + VALUE_BYTES * items.length);
     this.items = items;
   }
 
@@ -123,12 +123,12 @@ export class Table {
     const { items } = this;
     let at = position;
     for (; at < items.length; at++) {
-      spend(1);
+      chargeSteps(1);
       if (items[at] !== undefined) return [at + 1, items[at]];
     }
     const entries = this.#entries ?? noValues;
     for (at = 2 * (at - items.length); at < entries.length; at += 2) {
-      spend(1);
+      chargeSteps(1);
       if (entries[at + 1] !== undefined) return [entries[at], entries[at + 1]];
     }
     return undefined;
@@ -138,7 +138,7 @@ export class Table {
   keys(): Value[] {
     const { items } = this;
     const entries = this.#entries ?? noValues;
-    allocate(VALUE_BYTES * (items.length + entries.length));
+    chargeAllocation(VALUE_BYTES * (items.length + entries.length));
     const keys: Value[] = [];
     for (let at = 0; at < items.length; at++) if (items[at] !== undefined) keys.push(at + 1);
     for (let at = 0; at < entries.length; at += 2) {
@@ -154,7 +154,7 @@ export class Table {
   #find(key: Value): number {
     const entries = this.#entries;
     if (entries === undefined) return -1;
-    if (typeof key === "string") spendBytes(key.length);
+    if (typeof key === "string") chargeByteScan(key.length);
     if (this.#index !== undefined) return this.#index.get(key) ?? -1;
     for (let at = 0; at < entries.length; at += 2) if (entries[at] === key) return at;
     return -1;
@@ -163,7 +163,7 @@ export class Table {
   #append(value: Value): void {
     const { items } = this;
     for (let next = value; next !== undefined;) {
-      allocate(VALUE_BYTES);
+      chargeAllocation(VALUE_BYTES);
       items.push(next);
       next = this.get(items.length + 1);
       if (next !== undefined) this.#setEntry(items.length + 1, undefined);
@@ -179,7 +179,7 @@ export class Table {
       return;
     }
     if (value === undefined) return;
-    allocate(ENTRY_BYTES);
+    chargeAllocation(ENTRY_BYTES);
     if (entries === undefined) {
       this.#entries = [key, value];
       return;
@@ -227,14 +227,14 @@ export function isTruthy(value: Value): boolean {
   return value !== undefined && value !== false;
 }
 
-export function isFunction(value: Value): value is Closure | Native {
+export function isFunction(value: Value): value is Closure | NativeFunction {
   return typeof value === "function" || value instanceof Closure;
 }
 
-export function firstOf(results: Results): Value {
+export function firstResult(results: CallResults): Value {
   return (Array.isArray(results) ? results[0] : results) as Value;
 }
 
-export function listOf(results: Results): readonly Value[] {
+export function resultsToArray(results: CallResults): readonly Value[] {
   return Array.isArray(results) ? results : [results as Value];
 }

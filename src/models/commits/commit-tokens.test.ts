@@ -4,22 +4,22 @@ import { openTestShard } from "../../../test/support/test-shard.ts";
 import {
   checkToken,
   findOutcome,
-  rememberDone,
-  settleOutcome,
-  TOKEN_KEPT_MS,
+  recordCommitted,
+  findOutcomeOrAbort,
+  TOKEN_RETENTION_MS,
 } from "./commit-tokens.ts";
 
 const hasCode = (code: string) => (error: unknown) => (error as { code?: string }).code === code;
 
-test("settleOutcome() returns the outcome from rememberDone() for an hour", async () => {
+test("findOutcomeOrAbort() returns the outcome from recordCommitted() for an hour", async () => {
   const { shard, clock } = await openTestShard();
-  const stamp = await shard.execute((tx) => rememberDone(tx, "a"));
+  const stamp = await shard.execute((tx) => recordCommitted(tx, "a"));
   assert.equal(stamp.length, 10);
-  await clock.advance(TOKEN_KEPT_MS - 1);
-  const outcome = await shard.execute((tx) => settleOutcome(tx, "a"));
+  await clock.advance(TOKEN_RETENTION_MS - 1);
+  const outcome = await shard.execute((tx) => findOutcomeOrAbort(tx, "a"));
   assert.deepEqual(Buffer.from(outcome.stamp ?? []), Buffer.from(stamp));
   await assert.rejects(
-    shard.execute((tx) => rememberDone(tx, "a")),
+    shard.execute((tx) => recordCommitted(tx, "a")),
     hasCode("ALREADY_EXISTS"),
   );
   await clock.advance(1);
@@ -27,27 +27,27 @@ test("settleOutcome() returns the outcome from rememberDone() for an hour", asyn
   await shard.close();
 });
 
-test("settleOutcome() prevents an uncommitted transaction from committing later", async () => {
+test("findOutcomeOrAbort() prevents an uncommitted transaction from committing later", async () => {
   const { shard } = await openTestShard();
-  assert.deepEqual(await shard.execute((tx) => settleOutcome(tx, "a")), { stamp: undefined });
+  assert.deepEqual(await shard.execute((tx) => findOutcomeOrAbort(tx, "a")), { stamp: undefined });
   await assert.rejects(
-    shard.execute((tx) => rememberDone(tx, "a")),
+    shard.execute((tx) => recordCommitted(tx, "a")),
     hasCode("CONFLICT"),
   );
-  await shard.execute((tx) => rememberDone(tx, "b"));
+  await shard.execute((tx) => recordCommitted(tx, "b"));
   await shard.close();
 });
 
 test("each new outcome removes a few expired ones", async () => {
   const { shard, clock } = await openTestShard();
   const rowCount = (): number => [...shard.tip.range("T", "U")].length;
-  for (let n = 0; n < 20; n++) await shard.execute((tx) => rememberDone(tx, `old-${n}`));
+  for (let n = 0; n < 20; n++) await shard.execute((tx) => recordCommitted(tx, `old-${n}`));
   assert.equal(rowCount(), 40);
-  await clock.advance(TOKEN_KEPT_MS);
+  await clock.advance(TOKEN_RETENTION_MS);
   // An expired token can be reused even if its row still exists, and then counts as new.
-  await shard.execute((tx) => rememberDone(tx, "old-19"));
+  await shard.execute((tx) => recordCommitted(tx, "old-19"));
   assert.equal(rowCount(), 32);
-  for (let n = 0; n < 5; n++) await shard.execute((tx) => rememberDone(tx, `new-${n}`));
+  for (let n = 0; n < 5; n++) await shard.execute((tx) => recordCommitted(tx, `new-${n}`));
   assert.equal(rowCount(), 12);
   assert.notEqual(findOutcome(shard.tip, "old-19", shard.now), undefined);
   await shard.close();

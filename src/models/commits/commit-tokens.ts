@@ -25,7 +25,7 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
 /** How long a transaction's outcome can be looked up. */
-export const TOKEN_KEPT_MS = 3_600_000;
+export const TOKEN_RETENTION_MS = 3_600_000;
 export const TOKEN_BYTES_MAX = 64;
 /** The approximate number of bytes that a transaction writes for its token. */
 export const TOKEN_ROWS_BYTES = 256;
@@ -34,8 +34,8 @@ const REMOVED_AT_ONCE = 4;
 
 const outcomeKind: Key = `T${keyU8(0)}`;
 const ageKind: Key = `T${keyU8(1)}`;
-const DONE = 1;
-const VOID = 2;
+const COMMITTED = 1;
+const ABORTED = 2;
 const STAMP_AT = 7;
 const OUTCOME_BYTES_MAX = 17;
 
@@ -52,18 +52,19 @@ export interface CommitOutcome {
  */
 export function findOutcome(view: ReadView, token: Key, now: number): CommitOutcome | undefined {
   const row = view.get(outcomeKind + token);
-  if (row === undefined || timeOf(row) + TOKEN_KEPT_MS <= now) return undefined;
-  return { stamp: row[0] === DONE ? row.slice(STAMP_AT) : undefined };
+  if (row === undefined || timeOf(row) + TOKEN_RETENTION_MS <= now) return undefined;
+  return { stamp: row[0] === COMMITTED ? row.slice(STAMP_AT) : undefined };
 }
 
 /**
  * Records the token as committed within `tx`, and returns the versionstamp. Throws ALREADY_EXISTS
  * if the token was already committed, or CONFLICT if a lookup has aborted it.
  */
-export function rememberDone(tx: Transaction, token: Key): Uint8Array {
+export function recordCommitted(tx: Transaction, token: Key): Uint8Array {
   const known = findOutcome(tx, token, tx.now);
-  if (known !== undefined) throw known.stamp === undefined ? isVoid() : wasDone();
-  write(tx, token, (stamp) => Buffer.concat([head(DONE, tx.now), stamp()]));
+  if (known !== undefined)
+    throw known.stamp === undefined ? abortedError() : alreadyCommittedError();
+  write(tx, token, (stamp) => Buffer.concat([head(COMMITTED, tx.now), stamp()]));
   const stamp = findOutcome(tx, token, tx.now)?.stamp;
   assert(stamp !== undefined, "An outcome that was written must be there");
   return stamp;
@@ -73,10 +74,10 @@ export function rememberDone(tx: Transaction, token: Key): Uint8Array {
  * Returns a token's outcome. An unknown token is recorded as aborted, so that it cannot commit
  * later.
  */
-export function settleOutcome(tx: Transaction, token: Key): CommitOutcome {
+export function findOutcomeOrAbort(tx: Transaction, token: Key): CommitOutcome {
   const known = findOutcome(tx, token, tx.now);
   if (known !== undefined) return known;
-  write(tx, token, () => head(VOID, tx.now));
+  write(tx, token, () => head(ABORTED, tx.now));
   return { stamp: undefined };
 }
 
@@ -105,7 +106,7 @@ function write(tx: Transaction, token: Key, value: (stamp: () => Uint8Array) => 
 }
 
 function removeOld(tx: Transaction): void {
-  const until = tx.now - TOKEN_KEPT_MS + 1;
+  const until = tx.now - TOKEN_RETENTION_MS + 1;
   if (until <= 0) return;
   const rows = tx.range(ageKind, ageKind + keyU48(until), { limit: REMOVED_AT_ONCE });
   const old = Array.from(rows, ([key]) => key);
@@ -131,7 +132,7 @@ function timeOf(row: Uint8Array): number {
   return Buffer.from(row.buffer, row.byteOffset, row.byteLength).readUIntLE(1, 6);
 }
 
-function isVoid(): CronosError {
+function abortedError(): CronosError {
   return new CronosError(
     "CONFLICT",
     "Transaction was aborted: its token was looked up before the commit. Retry it with a new token",
@@ -139,7 +140,7 @@ function isVoid(): CronosError {
   );
 }
 
-function wasDone(): CronosError {
+function alreadyCommittedError(): CronosError {
   return new CronosError(
     "ALREADY_EXISTS",
     "Transaction with this token was already committed; this attempt changed nothing",

@@ -8,11 +8,11 @@ import { must } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { joinKey, keyAfterPrefix } from "../../base/key.ts";
-import { orderedKeyOf } from "../../bson/ordered-key.ts";
+import { orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { findElement, readValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { written } from "../../bson/write.ts";
+import { buildBsonDocument } from "../../bson/write.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -365,7 +365,7 @@ const idPattern: BsonDocument = new Map([["_id", 1]]);
 
 /** Returns the order-preserving key of the document's _id, which must exist. */
 export function idKeyOf(document: Buffer): Key {
-  return shortKey(orderedKeyOf(findElement(document, 0, idName) as never), ID_KEY_BYTES_MAX);
+  return shortKey(orderedKeyOfRaw(findElement(document, 0, idName) as never), ID_KEY_BYTES_MAX);
 }
 
 /** Returns the key of the row that stores the document, which must have an _id. */
@@ -387,7 +387,7 @@ const badIdTypes: ReadonlyMap<number, string> = new Map([
 
 /** Returns a copy of a document that has no _id, with `id` added as the first field. */
 export function withNewId(document: Buffer, id: BsonValue): Buffer {
-  return written((writer) => {
+  return buildBsonDocument((writer) => {
     writer.field("_id", id);
     writer.elements(document, 4, document.length - 1);
   });
@@ -405,7 +405,7 @@ export function withId(document: Buffer, newId: () => BsonValue): Buffer {
   if (found.nameAt === 5) return document;
   const start = found.nameAt - 1;
   const end = found.end;
-  return written((writer) => {
+  return buildBsonDocument((writer) => {
     writer.elements(document, start, end);
     writer.elements(document, 4, start);
     writer.elements(document, end, document.length - 1);

@@ -3,7 +3,7 @@
  * change-log.ts decides which changes are stored, and for how long.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
-import { Elements, readDocument, readField } from "../../bson/read.ts";
+import { ElementCursor, readDocument, readField } from "../../bson/read.ts";
 import { Binary, BsonDate, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
@@ -114,7 +114,7 @@ export function withinRoom(change: StoredChange): StoredChange {
 /** Returns the size of the document's _id (its first field), or 0 if the _id is short. */
 function longIdBytes(document: Buffer | undefined): number {
   if (document === undefined || document.length <= SHORT_ID_BYTES) return 0;
-  const first = new Elements(document);
+  const first = new ElementCursor(document);
   first.next();
   return first.end > SHORT_ID_BYTES ? first.end : 0;
 }

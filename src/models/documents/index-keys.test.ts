@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { documentOf, encoded } from "../../../test/support/documents-fixture.ts";
-import { missingKey, orderedKey } from "../../bson/ordered-key.ts";
+import { missingValueKey, orderedKey } from "../../bson/ordered-key.ts";
 import { undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf } from "../../mql/mql-error.ts";
@@ -33,7 +33,9 @@ function rulesOf(key: object, more: Partial<Index> = {}): IndexRules {
 }
 
 const keyOf = (...values: readonly (BsonValue | undefined)[]): string => {
-  return values.map((value) => (value === undefined ? missingKey : orderedKey(value))).join("");
+  return values
+    .map((value) => (value === undefined ? missingValueKey : orderedKey(value)))
+    .join("");
 };
 
 test("a document has a key for each element of an array", () => {

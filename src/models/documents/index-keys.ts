@@ -6,8 +6,13 @@
  * the end of a path is indexed as undefined, and a missing value as null.
  */
 import type { Key } from "../../base/key.ts";
-import { invertedKey, missingKey, orderedKey, orderedKeyOf } from "../../bson/ordered-key.ts";
-import { Elements, findElement, readValue } from "../../bson/read.ts";
+import {
+  invertedKey,
+  missingValueKey,
+  orderedKey,
+  orderedKeyOfRaw,
+} from "../../bson/ordered-key.ts";
+import { ElementCursor, findElement, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes, nameOfType, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -136,7 +141,7 @@ export class KeyFinder {
       multikey[at] = Math.max(multikey[at] ?? 0, depth);
       if (value?.at !== array.at) throw this.#parallel(first, at);
     });
-    const elements = new Elements(array.bytes, array.at);
+    const elements = new ElementCursor(array.bytes, array.at);
     let isEmpty = true;
     while (elements.next()) {
       isEmpty = false;
@@ -164,15 +169,15 @@ export class KeyFinder {
   }
 
   #keyAt({ value, isAtArray, depth }: Place, at: number): Key {
-    if (value === undefined) return missingKey;
+    if (value === undefined) return missingValueKey;
     // Only an empty array is left at this point.
-    if (isAtArray) return depth === this.#paths[at]?.names.length ? emptyArrayKey : missingKey;
+    if (isAtArray) return depth === this.#paths[at]?.names.length ? emptyArrayKey : missingValueKey;
     if (this.#index.types !== undefined) this.#checkType(value, at);
     if (this.#foldText !== undefined && value.type === bsonTypes.string) {
       const text = value.bytes.toString("utf8", value.at + 4, value.end - 1);
       return orderedKey(this.#foldText(text));
     }
-    return orderedKeyOf(value);
+    return orderedKeyOfRaw(value);
   }
 
   #checkType({ type }: RawValue, at: number): void {
@@ -238,7 +243,7 @@ function isIndex(name: Buffer): boolean {
 }
 
 function haveField(array: RawValue, name: Buffer): boolean {
-  const elements = new Elements(array.bytes, array.at);
+  const elements = new ElementCursor(array.bytes, array.at);
   while (elements.next()) {
     const isDocument = elements.type === bsonTypes.document;
     if (isDocument && findElement(array.bytes, elements.at, name) !== undefined) return true;

@@ -20,7 +20,7 @@ import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import { joinKey, keyU32, readKeyU32 } from "../../base/key.ts";
 import { sha256 } from "../../base/sha256.ts";
-import { Elements, int32At, readField } from "../../bson/read.ts";
+import { ElementCursor, int32At, readField } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../../mql/mql-error.ts";
 import type { Transaction } from "../../shard/transaction.ts";
@@ -119,7 +119,7 @@ interface Told extends Omit<Written, "answer"> {
 
 function put(tx: Transaction, name: WriteName, { kind, of, answer }: Told): void {
   // The _id is the first element.
-  const first = new Elements(of);
+  const first = new ElementCursor(of);
   first.next();
   const idBytes = first.end + 1;
   const document = Buffer.isBuffer(answer) ? answer : undefined;

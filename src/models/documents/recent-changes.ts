@@ -8,7 +8,7 @@
  * memtables alive. Each change is stored as: kind u8, length before u32, length after u32, both
  * documents.
  */
-import { Elements, readField, readValue } from "../../bson/read.ts";
+import { ElementCursor, readField, readValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { describeDifference } from "../../mql/update/describe-difference.ts";
 import type { UpdateDescription } from "../../mql/update/update.ts";
@@ -211,10 +211,11 @@ function compare(before: Buffer, after: Buffer): UpdateDescription {
   const described = describeDifference(before, after);
   if (described !== undefined) return described;
   const old = new Map<string, Buffer>();
-  const valueOf = (field: Elements): Buffer => field.bytes.subarray(field.nameAt - 1, field.end);
-  for (const field = new Elements(before); field.next();) old.set(field.name, valueOf(field));
+  const valueOf = (field: ElementCursor): Buffer =>
+    field.bytes.subarray(field.nameAt - 1, field.end);
+  for (const field = new ElementCursor(before); field.next();) old.set(field.name, valueOf(field));
   const updatedFields = new Map<string, BsonValue>();
-  for (const field = new Elements(after); field.next();) {
+  for (const field = new ElementCursor(after); field.next();) {
     const { name } = field;
     if (old.get(name)?.equals(valueOf(field)) !== true) updatedFields.set(name, readValue(field));
     old.delete(name);

@@ -8,10 +8,10 @@
  */
 import type { BsonDocument } from "../../bson/types.ts";
 import { FOLD_VERSION } from "../../mql/collation-fold.ts";
-import { unicodeRuntime } from "../../ports/unicode-runtime.ts";
+import { collationRuntimeVersion } from "../../ports/unicode-runtime.ts";
 
 const FIELD = "folding";
-const currentFolding = `${FOLD_VERSION}, ${unicodeRuntime}`;
+const currentFolding = `${FOLD_VERSION}, ${collationRuntimeVersion}`;
 /** Marks an index whose entries may come from several versions. It matches no version. */
 const NO_FOLDING = "";
 

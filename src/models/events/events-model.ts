@@ -8,7 +8,7 @@
  * schedules in schedule-runner.ts; the loading and moving of topics in topic-lifecycle.ts.
  */
 import { assert } from "../../base/assert.ts";
-import { bytesField } from "../../base/protobuf.ts";
+import { encodeBytesField } from "../../base/protobuf.ts";
 import { SIP_KEY_BYTES } from "../../base/sip-hash.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { FileWriter } from "../../ports/disk.ts";
@@ -467,7 +467,7 @@ export class EventsModel implements DerivedState {
     events: readonly Uint8Array[],
   ): number[] {
     const list = new EventList();
-    list.scanBatch(Buffer.concat(events.map((event) => bytesField(1, event))));
+    list.scanBatch(Buffer.concat(events.map((event) => encodeBytesField(1, event))));
     // Ignore validation errors: the events were valid when first published, perhaps under older
     // rules.
     list.error.fill(0);

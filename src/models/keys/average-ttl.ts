@@ -5,7 +5,7 @@ import type { KeyContext } from "./keys.ts";
 import { expiryPrefix, expiryPrefixEnd, readExpiryKey } from "./rows.ts";
 
 /** The number of keys sampled from each end of the expiry index. */
-const KEYS_SEEN = 500;
+const SAMPLE_KEYS = 500;
 
 /**
  * Returns the average time to live in ms of the keys that have an expiry, or 0 if there are none.
@@ -15,7 +15,7 @@ export function averageTtl(view: ReadView, { space, now }: KeyContext): number {
   let sum = 0;
   let count = 0;
   for (const reverse of [false, true]) {
-    const options = { reverse, limit: KEYS_SEEN };
+    const options = { reverse, limit: SAMPLE_KEYS };
     for (const [key] of view.range(expiryPrefix + keyU48(now), expiryPrefixEnd, options)) {
       const { at, namespaceId } = readExpiryKey(key);
       if (namespaceId !== space.namespaceId) continue;

@@ -1,7 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { bitAt, countOnes, findBit, fitInteger, integerAtBit, putInteger } from "./bits.ts";
+import {
+  bitAt,
+  countOnes,
+  findBit,
+  applyBitfieldOverflow,
+  readBitfield,
+  writeBitfield,
+} from "./bits.ts";
 
 const span = fc
   .tuple(fc.uint8Array({ minLength: 1, maxLength: 6 }), fc.nat(47), fc.nat(47))
@@ -22,15 +29,15 @@ test("countOnes, findBit: agree with a bit-by-bit scan", () => {
   );
 });
 
-test("putInteger: round-trips the value and preserves the surrounding bits", () => {
+test("writeBitfield: round-trips the value and preserves the surrounding bits", () => {
   const type = fc.tuple(fc.boolean(), fc.integer({ min: 1, max: 63 }));
   fc.assert(
     fc.property(type, fc.nat(40), fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n }), (t, at, n) => {
       const [signed, bits] = t;
       const bytes = Buffer.alloc(14, 0xaa);
-      const value = fitInteger(n, { signed, bits }, "WRAP") as bigint;
-      putInteger(bytes, { signed, bits }, { offset: at, value });
-      assert.equal(integerAtBit(bytes, { signed, bits }, at), value);
+      const value = applyBitfieldOverflow(n, { signed, bits }, "WRAP") as bigint;
+      writeBitfield(bytes, { signed, bits }, { offset: at, value });
+      assert.equal(readBitfield(bytes, { signed, bits }, at), value);
       for (let around = 0; around < 112; around++) {
         if (around >= at && around < at + bits) continue;
         assert.equal(bitAt(bytes, around), around % 2 === 0 ? 1 : 0);

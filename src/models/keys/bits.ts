@@ -73,15 +73,15 @@ export function combineBits(operation: BitOperation, sources: readonly Uint8Arra
 }
 
 /** An integer type of the BITFIELD command: u1 … u63 or i1 … i64. */
-export interface IntegerType {
+export interface BitfieldType {
   readonly signed: boolean;
   readonly bits: number;
 }
 
-export type Overflow = "WRAP" | "SAT" | "FAIL";
+export type BitfieldOverflow = "WRAP" | "SAT" | "FAIL";
 
 /** Reads the integer that starts at bit `offset`. */
-export function integerAtBit(bytes: Uint8Array, type: IntegerType, offset: number): bigint {
+export function readBitfield(bytes: Uint8Array, type: BitfieldType, offset: number): bigint {
   let value = 0n;
   for (let at = 0; at < type.bits; at++) {
     value = (value << 1n) | BigInt(bitAt(bytes, offset + at));
@@ -90,9 +90,9 @@ export function integerAtBit(bytes: Uint8Array, type: IntegerType, offset: numbe
 }
 
 /** Writes the low bits of `value` at bit `offset`. The buffer must be long enough. */
-export function putInteger(
+export function writeBitfield(
   bytes: Uint8Array,
-  { bits }: IntegerType,
+  { bits }: BitfieldType,
   { offset, value }: { readonly offset: number; readonly value: bigint },
 ): void {
   for (let at = 0; at < bits; at++) {
@@ -102,10 +102,10 @@ export function putInteger(
 }
 
 /** Wraps or saturates `value` to fit the type. Returns undefined if it overflows in FAIL mode. */
-export function fitInteger(
+export function applyBitfieldOverflow(
   value: bigint,
-  { signed, bits }: IntegerType,
-  overflow: Overflow,
+  { signed, bits }: BitfieldType,
+  overflow: BitfieldOverflow,
 ): bigint | undefined {
   const highest = signed ? 2n ** BigInt(bits - 1) - 1n : 2n ** BigInt(bits) - 1n;
   const lowest = signed ? -highest - 1n : 0n;

@@ -4,7 +4,7 @@ import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import type { KeysFixture } from "../../../test/support/keys-fixture.ts";
 import { findKeysFaults } from "./check-keys.ts";
 import { countFields, listFields, setFields } from "./hashes.ts";
-import { countKeys, putCounts } from "./keys.ts";
+import { countKeys, putKeyCounts } from "./keys.ts";
 import { getString, setString, setStringIf } from "./strings.ts";
 
 const value = Buffer.from("v");
@@ -51,7 +51,7 @@ test("findKeysFaults(): orphaned fields are deleted, even if another key has the
   db.run((tx, keys) => {
     tx.delete(keys.space.header("h\0"));
     tx.put(`${keys.space.hashFields("s")}f`, value);
-    putCounts(tx, keys.space, { keys: 5, timed: 2 });
+    putKeyCounts(tx, keys.space, { keys: 5, timed: 2 });
   });
   assert.deepEqual(repaired(db), [
     '3 fields exist without their hash "h\\u0000"',

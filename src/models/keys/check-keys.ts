@@ -15,24 +15,24 @@ import { keyAfterPrefix, keyBytes, readKeyBytes, readKeyU32 } from "../../base/k
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import {
-  bodyAt,
+  headerBodyOffset,
   collectionId,
-  hashCount,
+  hashFieldCount,
   headerExpiry,
   headerKey,
   headerType,
-  ID_BYTES,
+  COLLECTION_ID_BYTES,
   keyTypes,
 } from "./header.ts";
-import { typeRowOf } from "./key-types.ts";
-import { countKeys, countTimedKeys, putCounts } from "./keys.ts";
+import { keyTypeInfoOfHeader } from "./key-types.ts";
+import { countKeys, countKeysWithExpiry, putKeyCounts } from "./keys.ts";
 import type { KeyCounts } from "./keys.ts";
 import {
   countPrefix,
   countPrefixEnd,
-  elementKind,
-  fieldKind,
-  headerKind,
+  elementRowPrefix,
+  fieldRowPrefix,
+  headerRowPrefix,
   Keyspace,
 } from "./rows.ts";
 import { checkCollection } from "./salvage/check-collection.ts";
@@ -65,13 +65,13 @@ export function* findKeysFaults(
   for (const [row] of view.range(countPrefix, countPrefixEnd)) {
     counts.set(readKeyU32(row, NAMESPACE_AT), { keys: 0, timed: 0 });
   }
-  for (const [row, header] of view.range(headerKind, keyAfterPrefix(headerKind))) {
+  for (const [row, header] of view.range(headerRowPrefix, keyAfterPrefix(headerRowPrefix))) {
     const namespaceId = readKeyU32(row, NAMESPACE_AT);
     const found = { space: new Keyspace(namespaceId), tail: row.slice(TAIL_AT), header };
     const fields = headerType(header) === keyTypes.hash ? countFieldRows(view, found) : undefined;
-    if (fields !== undefined && fields !== hashCount(header)) yield wrongFields(found, fields);
+    if (fields !== undefined && fields !== hashFieldCount(header)) yield wrongFields(found, fields);
     if (fields === 0) continue;
-    if (typeRowOf(header).rowsBy === "id") {
+    if (keyTypeInfoOfHeader(header).rowsBy === "id") {
       const { space, tail } = found;
       owned.add(space.elements + collectionId(header));
       const stored = { space, key: headerKey(tail, header), header: Buffer.from(header) };
@@ -82,18 +82,18 @@ export function* findKeysFaults(
     const { keys, timed } = counts.get(namespaceId) ?? { keys: 0, timed: 0 };
     const isTimed = headerExpiry(header) !== 0;
     counts.set(namespaceId, { keys: keys + 1, timed: timed + (isTimed ? 1 : 0) });
-    if (isTimed && view.get(expiryRow(found)) === undefined) yield unnoticedExpiry(found);
+    if (isTimed && view.get(expiryRow(found)) === undefined) yield missingExpiryRow(found);
   }
   yield* lostFields(view, arriving);
   yield* lostElements(view, owned);
   for (const [namespaceId, right] of counts) {
     const space = new Keyspace(namespaceId);
-    const told = { keys: countKeys(view, space), timed: countTimedKeys(view, space) };
+    const told = { keys: countKeys(view, space), timed: countKeysWithExpiry(view, space) };
     if (told.keys === right.keys && told.timed === right.timed) continue;
     const counted = `${told.keys} keys, ${told.timed} of them with an expiry`;
     yield {
       problem: `Namespace ${namespaceId} counts ${counted}: has ${right.keys} and ${right.timed}`,
-      steps: oneStep((tx) => putCounts(tx, space, right)),
+      steps: oneStep((tx) => putKeyCounts(tx, space, right)),
     };
   }
 }
@@ -112,7 +112,7 @@ function countFieldRows(view: ReadView, { space, tail }: Omit<FoundKey, "header"
 function collectionFault({ space, tail, header }: FoundKey, fault: CollectionFault): KeysFault {
   const isLoss = fault.losses.length > 0;
   const what = isLoss ? `has lost ${fault.losses.join(", ")}` : "has wrong counts or indexes";
-  const problem = `Key ${keyName(space, tail)} (${typeRowOf(header).name}) ${what}`;
+  const problem = `Key ${keyName(space, tail)} (${keyTypeInfoOfHeader(header).name}) ${what}`;
   return { problem, isLoss, steps: fault.steps };
 }
 
@@ -127,7 +127,7 @@ function expiryRow({ space, tail, header }: FoundKey): Key {
 function wrongFields(found: FoundKey, fields: number): KeysFault {
   const { space, tail, header } = found;
   return {
-    problem: `Hash ${keyName(space, tail)} counts ${hashCount(header)} fields: it has ${fields}`,
+    problem: `Hash ${keyName(space, tail)} counts ${hashFieldCount(header)} fields: it has ${fields}`,
     steps: oneStep((tx) => {
       const row = space.headers + tail;
       if (fields === 0) {
@@ -135,13 +135,13 @@ function wrongFields(found: FoundKey, fields: number): KeysFault {
         return;
       }
       const copy = Buffer.from(header);
-      copy.writeUInt32LE(fields, bodyAt(copy));
+      copy.writeUInt32LE(fields, headerBodyOffset(copy));
       tx.put(row, copy);
     }),
   };
 }
 
-function unnoticedExpiry(found: FoundKey): KeysFault {
+function missingExpiryRow(found: FoundKey): KeysFault {
   return {
     problem: `Key ${keyName(found.space, found.tail)} expires without an expiry row`,
     steps: oneStep((tx) => tx.put(expiryRow(found), Buffer.alloc(0))),
@@ -150,8 +150,8 @@ function unnoticedExpiry(found: FoundKey): KeysFault {
 
 /** Finds hash fields whose key is missing or is not a hash. */
 function* lostFields(view: ReadView, arriving: readonly Key[]): Generator<KeysFault, void> {
-  const end = keyAfterPrefix(fieldKind);
-  for (let from: Key | undefined = fieldKind; from !== undefined;) {
+  const end = keyAfterPrefix(fieldRowPrefix);
+  for (let from: Key | undefined = fieldRowPrefix; from !== undefined;) {
     const [first] = view.range(from, end, { limit: 1 });
     if (first === undefined) return;
     const [row] = first;
@@ -173,10 +173,10 @@ function* lostFields(view: ReadView, arriving: readonly Key[]): Generator<KeysFa
 
 /** Finds collection rows whose id does not appear in any header. */
 function* lostElements(view: ReadView, owned: OwnedPrefixes): Generator<KeysFault, void> {
-  for (let from: Key | undefined = elementKind; from !== undefined;) {
-    const [first] = view.range(from, keyAfterPrefix(elementKind), { limit: 1 });
+  for (let from: Key | undefined = elementRowPrefix; from !== undefined;) {
+    const [first] = view.range(from, keyAfterPrefix(elementRowPrefix), { limit: 1 });
     if (first === undefined) return;
-    const prefix: Key = first[0].slice(0, TAIL_AT + ID_BYTES);
+    const prefix: Key = first[0].slice(0, TAIL_AT + COLLECTION_ID_BYTES);
     from = keyAfterPrefix(prefix);
     if (owned.has(prefix)) continue;
     const rows = `${countRows(view, prefix)} rows of a list, set, sorted set or stream`;

@@ -8,7 +8,7 @@ import type { Key } from "../../base/key.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Random } from "../../ports/random.ts";
 
-export function collectionIds(clock: Pick<Clock, "now">, random: Random): () => Key {
+export function createCollectionIdGenerator(clock: Pick<Clock, "now">, random: Random): () => Key {
   let start = "";
   let count = 0;
   return () => {

@@ -11,17 +11,17 @@ import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { CheckedView, Transaction } from "../../shard/transaction.ts";
 import {
-  bodyAt,
-  COLLECTION_BYTES,
+  headerBodyOffset,
+  COLLECTION_HEADER_BYTES,
   collectionCount,
   collectionId,
   writeCollectionBody,
 } from "./header.ts";
-import type { HeaderStart, KeyType } from "./header.ts";
-import { keyTypeRow } from "./key-types.ts";
+import type { KeyAndType, KeyType } from "./header.ts";
+import { keyTypeInfo } from "./key-types.ts";
 import {
-  changed,
-  findForWrite,
+  notifyKeyChanged,
+  findHeaderForWrite,
   putHeaderRow,
   readHeader,
   removeHeader,
@@ -51,7 +51,7 @@ export class Collection {
   /**
    * Opens a collection for reading. Returns undefined if the key does not exist. Throws WRONGTYPE.
    */
-  static read(view: CheckedView, keys: KeyContext, which: HeaderStart): Collection | undefined {
+  static read(view: CheckedView, keys: KeyContext, which: KeyAndType): Collection | undefined {
     const header = readHeader(view, keys, which.key);
     return header && new Collection(keys, which, header);
   }
@@ -59,26 +59,26 @@ export class Collection {
   /**
    * Opens a collection for writing. Returns undefined if the key does not exist. Throws WRONGTYPE.
    */
-  static find(tx: Transaction, keys: KeyContext, which: HeaderStart): Collection | undefined {
-    const header = findForWrite(tx, keys, which.key);
+  static find(tx: Transaction, keys: KeyContext, which: KeyAndType): Collection | undefined {
+    const header = findHeaderForWrite(tx, keys, which.key);
     return header && new Collection(keys, which, header);
   }
 
   /** Opens a collection for writing, or starts a new one, which is stored only by save(). */
-  static open(tx: Transaction, keys: KeyContext, which: HeaderStart): Collection {
-    return new Collection(keys, which, findForWrite(tx, keys, which.key));
+  static open(tx: Transaction, keys: KeyContext, which: KeyAndType): Collection {
+    return new Collection(keys, which, findHeaderForWrite(tx, keys, which.key));
   }
 
   /**
    * Starts a new collection, first removing any existing key of that name without a notification.
    */
-  static replacing(tx: Transaction, keys: KeyContext, which: HeaderStart): Collection {
-    const row = findForWrite(tx, keys, which.key);
+  static replacing(tx: Transaction, keys: KeyContext, which: KeyAndType): Collection {
+    const row = findHeaderForWrite(tx, keys, which.key);
     if (row !== undefined) removeKey(tx, keys, { key: which.key, row });
     return new Collection(keys, which, undefined);
   }
 
-  private constructor(keys: KeyContext, which: HeaderStart, header: Uint8Array | undefined) {
+  private constructor(keys: KeyContext, which: KeyAndType, header: Uint8Array | undefined) {
     requireType(header, which.type);
     this.key = which.key;
     this.type = which.type;
@@ -87,7 +87,9 @@ export class Collection {
     this.#id = header === undefined ? keys.watcher.newId() : collectionId(header);
     this.prefix = keys.space.elements + this.#id;
     this.count = header === undefined ? 0 : collectionCount(header);
-    this.state = header ? asBuffer(header).subarray(bodyAt(header) + COLLECTION_BYTES) : noBytes;
+    this.state = header
+      ? asBuffer(header).subarray(headerBodyOffset(header) + COLLECTION_HEADER_BYTES)
+      : noBytes;
   }
 
   get isNew(): boolean {
@@ -109,9 +111,9 @@ export class Collection {
     const { key, type, count, state } = this;
     const keys = this.#keys;
     const before = this.#header;
-    const stays = count > 0 || keyTypeRow(type).mayBeEmpty === true;
+    const stays = count > 0 || keyTypeInfo(type).mayBeEmpty === true;
     if (stays) {
-      const bodyBytes = COLLECTION_BYTES + state.length;
+      const bodyBytes = COLLECTION_HEADER_BYTES + state.length;
       const row = putHeaderRow(tx, keys, { key, type, expiry: "keep", before, bodyBytes });
       writeCollectionBody(row, count, this.#id);
       row.set(state, row.length - state.length);
@@ -124,7 +126,7 @@ export class Collection {
       removeHeader(tx, keys, { key, row: before });
       this.#header = undefined;
     }
-    if (event !== undefined) changed(tx, keys, { event, key });
-    if (!stays) changed(tx, keys, { event: "del", key });
+    if (event !== undefined) notifyKeyChanged(tx, keys, { event, key });
+    if (!stays) notifyKeyChanged(tx, keys, { event: "del", key });
   }
 }

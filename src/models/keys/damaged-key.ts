@@ -17,7 +17,7 @@ import type { Keyspace } from "./rows.ts";
 const EXPIRY_ROWS_MAX = 100_000;
 
 /** Returns whether the row exists, even if it is corrupt. */
-export function isRowThere(view: ReadView, row: Key): boolean {
+export function rowExistsEvenIfCorrupt(view: ReadView, row: Key): boolean {
   try {
     return view.get(row) !== undefined;
   } catch (error) {
@@ -31,7 +31,7 @@ export function isRowThere(view: ReadView, row: Key): boolean {
  * The expiry is kept and any hash fields are deleted. The rows of a collection remain until
  * `cronosdb repair`, because only the header had their id.
  */
-export function emptyDamagedKey(tx: Transaction, space: Keyspace, key: Key): Uint8Array {
+export function resetDamagedKey(tx: Transaction, space: Keyspace, key: Key): Uint8Array {
   const fields = space.hashFields(key);
   tx.deleteRange(fields, keyAfterPrefix(fields));
   const header = tx.reserve(space.header(key), headerSize(key, 0));

@@ -5,7 +5,7 @@ import { hasCode } from "../../../test/support/test-shard.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 import { deleteKey, expireKey, listKeys, removeAllKeys, removeKeysEverywhere } from "./generic.ts";
 import { setFields } from "./hashes.ts";
-import { countKeys, countTimedKeys } from "./keys.ts";
+import { countKeys, countKeysWithExpiry } from "./keys.ts";
 import type { KeyContext } from "./keys.ts";
 import { expiryPrefix, expiryPrefixEnd } from "./rows.ts";
 import { getString, setString, setStringIf } from "./strings.ts";
@@ -53,7 +53,7 @@ test("ExpiryRunner: works through many keys in batches", async () => {
   assert.equal(db.told.filter((line) => line.startsWith("expired")).length, 1000);
 });
 
-test("findForWrite: treats an expired key as missing and reports the expiry", async () => {
+test("findHeaderForWrite: treats an expired key as missing and reports the expiry", async () => {
   const db = await keysFixture();
   const key = "k";
   db.run((tx, keys) => setStringIf(tx, keys, { key, value, expiry: keys.now + 10 }));
@@ -96,7 +96,7 @@ test("ExpiryRunner: does not conflict with a transaction that saw the key as exp
       await transaction.commit();
       const { keys } = listKeys(db.shard.tip, db.context(), { from: "", limit: 10 });
       assert.equal(countKeys(db.shard.tip, space), keys.length, name);
-      assert.equal(countTimedKeys(db.shard.tip, space), 0, name);
+      assert.equal(countKeysWithExpiry(db.shard.tip, space), 0, name);
     }
   }
 });

@@ -8,8 +8,8 @@ import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { listFields } from "./hashes.ts";
 import {
-  bodyAt,
-  hashCount,
+  headerBodyOffset,
+  hashFieldCount,
   headerExpiry,
   headerKey,
   headerType,
@@ -19,14 +19,14 @@ import {
 } from "./header.ts";
 import type { KeyType } from "./header.ts";
 import { KeyError, noSuchKey } from "./key-error.ts";
-import { elementsPrefix, typeRowOf } from "./key-types.ts";
+import { elementsPrefix, keyTypeInfoOfHeader } from "./key-types.ts";
 import { isInt64Text } from "./numbers.ts";
 import type { KeyContext } from "./keys.ts";
 import {
-  changed,
+  notifyKeyChanged,
   countKeys,
-  findForChange,
-  findForWrite,
+  findHeaderWithDependency,
+  findHeaderForWrite,
   findHeader,
   putExpiry,
   putHeaderRow,
@@ -53,10 +53,10 @@ export function typeOfKey(view: ReadView, keys: KeyContext, key: Key): KeyType |
 
 /** Implements DEL for one key. Returns whether the key existed. */
 export function deleteKey(tx: Transaction, keys: KeyContext, key: Key): boolean {
-  const row = findForChange(tx, keys, { key, restsOn: "presence" });
+  const row = findHeaderWithDependency(tx, keys, { key, restsOn: "presence" });
   if (row === undefined) return false;
   removeKey(tx, keys, { key, row });
-  changed(tx, keys, { event: "del", key });
+  notifyKeyChanged(tx, keys, { event: "del", key });
   return true;
 }
 
@@ -81,7 +81,7 @@ export function expireKey(
   change: { readonly key: Key; readonly expiresAt: number; readonly condition: ExpireCondition },
 ): boolean {
   const { key, expiresAt, condition } = change;
-  const row = findForWrite(tx, keys, key);
+  const row = findHeaderForWrite(tx, keys, key);
   if (row === undefined) return false;
   const before = headerExpiry(row);
   if (condition.onlyNone === true && before !== 0) return false;
@@ -90,20 +90,20 @@ export function expireKey(
   if (condition.onlyEarlier === true && before !== 0 && expiresAt >= before) return false;
   if (expiresAt <= keys.now) {
     removeKey(tx, keys, { key, row });
-    changed(tx, keys, { event: "del", key });
+    notifyKeyChanged(tx, keys, { event: "del", key });
     return true;
   }
   putExpiry(tx, keys, { key, row, expiry: expiresAt });
-  changed(tx, keys, { event: "expire", key });
+  notifyKeyChanged(tx, keys, { event: "expire", key });
   return true;
 }
 
 /** Implements PERSIST. Returns whether the key had an expiry. */
 export function persistKey(tx: Transaction, keys: KeyContext, key: Key): boolean {
-  const row = findForWrite(tx, keys, key);
+  const row = findHeaderForWrite(tx, keys, key);
   if (row === undefined || headerExpiry(row) === 0) return false;
   putExpiry(tx, keys, { key, row, expiry: 0 });
-  changed(tx, keys, { event: "persist", key });
+  notifyKeyChanged(tx, keys, { event: "persist", key });
   return true;
 }
 
@@ -124,19 +124,19 @@ export function renameKey(
   names: { readonly from: Key; readonly to: Key; readonly onlyIfAbsent: boolean },
 ): boolean {
   const { from, to, onlyIfAbsent } = names;
-  const row = findForWrite(tx, keys, from);
+  const row = findHeaderForWrite(tx, keys, from);
   if (row === undefined) throw new KeyError(noSuchKey);
   if (from === to) return !onlyIfAbsent;
-  if (onlyIfAbsent && findForWrite(tx, keys, to) !== undefined) return false;
-  if (typeRowOf(row).rowsBy === "name") {
+  if (onlyIfAbsent && findHeaderForWrite(tx, keys, to) !== undefined) return false;
+  if (keyTypeInfoOfHeader(row).rowsBy === "name") {
     copyTo(tx, { keys, key: from, row }, { keys, key: to });
     removeKey(tx, keys, { key: from, row });
   } else {
     copyHeader(tx, row, { keys, key: to });
     removeHeader(tx, keys, { key: from, row });
   }
-  changed(tx, keys, { event: "rename_from", key: from });
-  changed(tx, keys, { event: "rename_to", key: to });
+  notifyKeyChanged(tx, keys, { event: "rename_from", key: from });
+  notifyKeyChanged(tx, keys, { event: "rename_to", key: to });
   return true;
 }
 
@@ -151,11 +151,11 @@ export interface CopyRequest {
 /** Implements COPY. Returns whether the key was copied. */
 export function copyKey(tx: Transaction, keys: KeyContext, request: CopyRequest): boolean {
   const { from, to, replace, into = keys } = request;
-  const row = findForWrite(tx, keys, from);
+  const row = findHeaderForWrite(tx, keys, from);
   if (row === undefined) return false;
-  if (!replace && findForWrite(tx, into, to) !== undefined) return false;
+  if (!replace && findHeaderForWrite(tx, into, to) !== undefined) return false;
   copyTo(tx, { keys, key: from, row }, { keys: into, key: to });
-  changed(tx, into, { event: "copy_to", key: to });
+  notifyKeyChanged(tx, into, { event: "copy_to", key: to });
   return true;
 }
 
@@ -163,14 +163,14 @@ export function copyKey(tx: Transaction, keys: KeyContext, request: CopyRequest)
  * Implements MOVE to another namespace. Returns false if the key is missing or already exists
  * there.
  */
-export function moveKey(tx: Transaction, keys: KeyContext, target: PlacedKey): boolean {
+export function moveKey(tx: Transaction, keys: KeyContext, target: KeyInNamespace): boolean {
   const { key } = target;
-  const row = findForWrite(tx, keys, key);
-  if (row === undefined || findForWrite(tx, target.keys, key) !== undefined) return false;
+  const row = findHeaderForWrite(tx, keys, key);
+  if (row === undefined || findHeaderForWrite(tx, target.keys, key) !== undefined) return false;
   copyTo(tx, { keys, key, row }, target);
   removeKey(tx, keys, { key, row });
-  changed(tx, keys, { event: "move_from", key });
-  changed(tx, target.keys, { event: "move_to", key });
+  notifyKeyChanged(tx, keys, { event: "move_from", key });
+  notifyKeyChanged(tx, target.keys, { event: "move_to", key });
   return true;
 }
 
@@ -228,7 +228,7 @@ const EVEN_DRAW_KEYS = 256;
  * key.
  */
 export function randomKey(view: ReadView, keys: KeyContext, random: Random): Key | undefined {
-  const from = randomPlace(view, keys.space, random);
+  const from = randomCursor(view, keys.space, random);
   const near = listKeys(view, keys, { from, limit: EVEN_DRAW_KEYS }).keys;
   const first = { from: "", limit: EVEN_DRAW_KEYS };
   const some = near.length > 0 ? near : listKeys(view, keys, first).keys;
@@ -238,7 +238,7 @@ export function randomKey(view: ReadView, keys: KeyContext, random: Random): Key
 /**
  * Returns a random scan cursor between the first and last key, or "" if all keys fit into one page.
  */
-function randomPlace(view: ReadView, space: Keyspace, random: Random): Key {
+function randomCursor(view: ReadView, space: Keyspace, random: Random): Key {
   if (countKeys(view, space) <= EVEN_DRAW_KEYS) return "";
   const { headers, headersEnd } = space;
   const [first] = view.range(headers, headersEnd, { limit: 1 });
@@ -296,7 +296,7 @@ export function removeExpired(
     if (header === undefined || headerExpiry(header) !== due) continue;
     const key = headerKey(tail, header);
     removeKey(tx, keys, { key, row: header });
-    changed(tx, keys, { event: "expired", key });
+    notifyKeyChanged(tx, keys, { event: "expired", key });
   }
   return { seen: rows.length, next };
 }
@@ -333,7 +333,7 @@ export function bytesOfKey(
   };
   const all = sample(fields);
   if (all.rows < samples) return bytes + all.bytes;
-  const { size, elementRows } = typeRowOf(row);
+  const { size, elementRows } = keyTypeInfoOfHeader(row);
   const kinds = elementRows?.map((kind) => sample(fields + kind)) ?? [all];
   const perElement = kinds.reduce((sum, kind) => sum + kind.bytes / Math.max(1, kind.rows), 0);
   return bytes + Math.round(perElement * size(row));
@@ -353,20 +353,20 @@ export function encodingOfKey(view: ReadView, keys: KeyContext, key: Key): strin
   const row = findHeader(view, keys, key);
   if (row === undefined) return undefined;
   if (headerType(row) === keyTypes.hash) {
-    if (hashCount(row) > PACKED_FIELDS_MAX) return "hashtable";
+    if (hashFieldCount(row) > PACKED_FIELDS_MAX) return "hashtable";
     const isPacked = listFields(view, keys, { key }).every(
       ([name, value]) => name.length <= PACKED_BYTES_MAX && value.length <= PACKED_BYTES_MAX,
     );
     return isPacked ? "listpack" : "hashtable";
   }
-  const { encodings, size } = typeRowOf(row);
+  const { encodings, size } = keyTypeInfoOfHeader(row);
   if (encodings !== undefined) return encodings[size(row) <= PACKED_FIELDS_MAX ? 0 : 1];
   const value = stringValue(row);
   if (isInt64Text(value)) return "int";
   return value.length <= EMBEDDED_BYTES_MAX ? "embstr" : "raw";
 }
 
-interface PlacedKey {
+interface KeyInNamespace {
   readonly keys: KeyContext;
   readonly key: Key;
 }
@@ -374,11 +374,11 @@ interface PlacedKey {
 /** Replaces a key by a copy of another, expiry included. */
 function copyTo(
   tx: Transaction,
-  from: PlacedKey & { readonly row: Uint8Array },
-  to: PlacedKey,
+  from: KeyInNamespace & { readonly row: Uint8Array },
+  to: KeyInNamespace,
 ): void {
   const header = copyHeader(tx, from.row, to);
-  const { rowsBy, size } = typeRowOf(header);
+  const { rowsBy, size } = keyTypeInfoOfHeader(header);
   if (rowsBy === "id") writeCollectionBody(header, size(header), to.keys.watcher.newId());
   const source = elementsPrefix(from.keys.space, from.key, from.row);
   const target = elementsPrefix(to.keys.space, to.key, header);
@@ -389,10 +389,10 @@ function copyTo(
 }
 
 /** Replaces a key by one with the type, expiry and body of this header; returns the new header. */
-function copyHeader(tx: Transaction, row: Uint8Array, { keys, key }: PlacedKey): Buffer {
-  const old = findForWrite(tx, keys, key);
+function copyHeader(tx: Transaction, row: Uint8Array, { keys, key }: KeyInNamespace): Buffer {
+  const old = findHeaderForWrite(tx, keys, key);
   if (old !== undefined) removeKey(tx, keys, { key, row: old });
-  const body = row.subarray(bodyAt(row));
+  const body = row.subarray(headerBodyOffset(row));
   const header = putHeaderRow(tx, keys, {
     key,
     type: headerType(row),

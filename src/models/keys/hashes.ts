@@ -9,23 +9,23 @@ import { keyAfterPrefix } from "../../base/key.ts";
 import { must } from "../../base/assert.ts";
 import type { RowAssumption, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { isRowThere } from "./damaged-key.ts";
-import { hashCount, keyTypes } from "./header.ts";
+import { rowExistsEvenIfCorrupt } from "./damaged-key.ts";
+import { hashFieldCount, keyTypes } from "./header.ts";
 import { KeyError, hashNotFloat, hashNotInteger, incrementOverflow } from "./key-error.ts";
 import type { KeyContext } from "./keys.ts";
 import {
-  changed,
-  findForChange,
-  findForWrite,
+  notifyKeyChanged,
+  findHeaderWithDependency,
+  findHeaderForWrite,
   putHeaderRow,
   readHeader,
   removeHeader,
   requireType,
 } from "./keys.ts";
-import { parseLongDouble, sumText } from "./long-double.ts";
+import { parseLongDouble, formatLongDoubleSum } from "./long-double.ts";
 import type { LongDouble } from "./long-double.ts";
 import { int64Text, parseInt64 } from "./numbers.ts";
-import { isLong, shortened } from "./rows.ts";
+import { isLongName, shortenLongName } from "./rows.ts";
 
 const LONG = 0x80;
 
@@ -47,7 +47,7 @@ export function getField(
 ): Buffer | undefined {
   const header = hashHeader(view, keys, key);
   if (header === undefined) return undefined;
-  const row = view.get(keys.space.hashFields(key) + shortened(name));
+  const row = view.get(keys.space.hashFields(key) + shortenLongName(name));
   return row === undefined ? undefined : fieldValue(row);
 }
 
@@ -60,7 +60,7 @@ export function getFields(
   if (hashHeader(view, keys, key) === undefined) return names.map(() => undefined);
   const prefix = keys.space.hashFields(key);
   return names.map((name) => {
-    const row = view.get(prefix + shortened(name));
+    const row = view.get(prefix + shortenLongName(name));
     return row === undefined ? undefined : fieldValue(row);
   });
 }
@@ -74,7 +74,7 @@ export function listFields(
   const { key, after, limit = Number.POSITIVE_INFINITY } = page;
   if (hashHeader(view, keys, key) === undefined) return [];
   const prefix = keys.space.hashFields(key);
-  const start = after === undefined ? prefix : `${prefix}${shortened(after)}\x00`;
+  const start = after === undefined ? prefix : `${prefix}${shortenLongName(after)}\x00`;
   const fields: Field[] = [];
   for (const [row, value] of view.range(start, keyAfterPrefix(prefix))) {
     if (fields.length >= limit) break;
@@ -86,7 +86,7 @@ export function listFields(
 /** Implements HLEN. */
 export function countFields(view: ReadView, keys: KeyContext, key: Key): number {
   const header = hashHeader(view, keys, key);
-  return header === undefined ? 0 : hashCount(header);
+  return header === undefined ? 0 : hashFieldCount(header);
 }
 
 /** Implements HSET. Returns the number of new fields. */
@@ -95,22 +95,23 @@ export function setFields(
   keys: KeyContext,
   { key, fields }: { readonly key: Key; readonly fields: readonly (readonly [Key, Uint8Array])[] },
 ): number {
-  const before = findForChange(tx, keys, { key, restsOn: "type" });
+  const before = findHeaderWithDependency(tx, keys, { key, restsOn: "type" });
   requireType(before, keyTypes.hash);
   const prefix = keys.space.hashFields(key);
   // A new hash has no rows to look for, but the command may repeat a name.
   const names = before === undefined && tx.assume === undefined ? new Set<Key>() : undefined;
   let added = 0;
   for (const [name, value] of fields) {
-    const row = prefix + shortened(name);
-    const isNew = names === undefined ? !isRowThere(tx, row) : names.add(name).size > added;
+    const row = prefix + shortenLongName(name);
+    const isNew =
+      names === undefined ? !rowExistsEvenIfCorrupt(tx, row) : names.add(name).size > added;
     tx.assume?.(row, isNew ? staysAbsent : staysPresent);
     if (isNew) added++;
     putField(tx, row, { name, value });
   }
   if (before === undefined || tx.assume === undefined) putCount(tx, keys, { key, before, added });
   else if (added > 0) tx.modify(keys.space.header(key), (header) => withFields(header, added));
-  changed(tx, keys, { event: "hset", key });
+  notifyKeyChanged(tx, keys, { event: "hset", key });
   return added;
 }
 
@@ -121,7 +122,7 @@ export function setFieldIfAbsent(
   { key, name, value }: { readonly key: Key; readonly name: Key; readonly value: Uint8Array },
 ): boolean {
   hashForWrite(tx, keys, key);
-  if (tx.get(keys.space.hashFields(key) + shortened(name)) !== undefined) return false;
+  if (tx.get(keys.space.hashFields(key) + shortenLongName(name)) !== undefined) return false;
   setFields(tx, keys, { key, fields: [[name, value]] });
   return true;
 }
@@ -139,16 +140,16 @@ export function deleteFields(
   const prefix = keys.space.hashFields(key);
   let removed = 0;
   for (const name of names) {
-    const row = prefix + shortened(name);
-    if (!isRowThere(tx, row)) continue;
+    const row = prefix + shortenLongName(name);
+    if (!rowExistsEvenIfCorrupt(tx, row)) continue;
     tx.delete(row);
     removed++;
   }
   if (removed === 0) return 0;
-  changed(tx, keys, { event: "hdel", key });
-  if (hashCount(before) === removed) {
+  notifyKeyChanged(tx, keys, { event: "hdel", key });
+  if (hashFieldCount(before) === removed) {
     removeHeader(tx, keys, { key, row: before });
-    changed(tx, keys, { event: "del", key });
+    notifyKeyChanged(tx, keys, { event: "del", key });
   } else putCount(tx, keys, { key, before, added: -removed });
   return removed;
 }
@@ -173,7 +174,7 @@ export function incrementFieldFloat(
   { key, name, by }: { readonly key: Key; readonly name: Key; readonly by: LongDouble },
 ): string {
   const field = fieldForWrite(tx, keys, { key, name });
-  const text = sumText(parseLongDouble(field.value ?? zero, hashNotFloat), by);
+  const text = formatLongDoubleSum(parseLongDouble(field.value ?? zero, hashNotFloat), by);
   storeIncrement(tx, keys, { field, value: Buffer.from(text, "latin1"), event: "hincrbyfloat" });
   return text;
 }
@@ -192,7 +193,7 @@ function fieldForWrite(
   { key, name }: { readonly key: Key; readonly name: Key },
 ): FoundField {
   const header = hashForWrite(tx, keys, key);
-  const row = keys.space.hashFields(key) + shortened(name);
+  const row = keys.space.hashFields(key) + shortenLongName(name);
   const stored = header && tx.get(row);
   return { key, name, header, row, value: stored && fieldValue(stored) };
 }
@@ -206,7 +207,7 @@ function storeIncrement(
   const { key, name, header, row } = field;
   putField(tx, row, { name, value });
   putCount(tx, keys, { key, before: header, added: field.value === undefined ? 1 : 0 });
-  changed(tx, keys, { event, key });
+  notifyKeyChanged(tx, keys, { event, key });
 }
 
 function hashHeader(view: ReadView, keys: KeyContext, key: Key): Uint8Array | undefined {
@@ -216,7 +217,7 @@ function hashHeader(view: ReadView, keys: KeyContext, key: Key): Uint8Array | un
 }
 
 function hashForWrite(tx: Transaction, keys: KeyContext, key: Key): Uint8Array | undefined {
-  const row = findForWrite(tx, keys, key);
+  const row = findHeaderForWrite(tx, keys, key);
   requireType(row, keyTypes.hash);
   return row;
 }
@@ -229,7 +230,7 @@ function putCount(
 ): void {
   const { key, before, added } = change;
   if (before !== undefined && added === 0) return;
-  const count = (before === undefined ? 0 : hashCount(before)) + added;
+  const count = (before === undefined ? 0 : hashFieldCount(before)) + added;
   const header = { key, type: keyTypes.hash, expiry: "keep", before, bodyBytes: 4 } as const;
   const row = putHeaderRow(tx, keys, header);
   row.writeUInt32LE(count, row.length - 4);
@@ -241,7 +242,7 @@ function putCount(
  */
 function withFields(header: Uint8Array | undefined, added: number): Buffer {
   const copy = Buffer.from(must(header, "A hash that gets more fields is there"));
-  copy.writeUInt32LE(hashCount(copy) + added, copy.length - 4);
+  copy.writeUInt32LE(hashFieldCount(copy) + added, copy.length - 4);
   return copy;
 }
 
@@ -250,7 +251,7 @@ function putField(
   row: Key,
   { name, value }: { readonly name: Key; readonly value: Uint8Array },
 ): void {
-  if (!isLong(name)) {
+  if (!isLongName(name)) {
     const bytes = tx.reserve(row, 1 + value.length);
     bytes[0] = 0;
     bytes.set(value, 1);

@@ -2,9 +2,9 @@
  * Header rows: a key's type, expiry and, for a string, its value. Layout in rows.ts.
  */
 import { asBuffer } from "../../base/as-buffer.ts";
-import { latin1Of } from "../../base/buffer-view.ts";
+import { decodeLatin1 } from "../../base/buffer-view.ts";
 import type { Key } from "../../base/key.ts";
-import { isLong } from "./rows.ts";
+import { isLongName } from "./rows.ts";
 
 export const keyTypes = { string: 1, hash: 2, list: 3, set: 4, zset: 5, stream: 6 } as const;
 export type KeyTypeName = keyof typeof keyTypes;
@@ -13,9 +13,9 @@ export type KeyType = (typeof keyTypes)[KeyTypeName];
 const LONG = 0x80;
 const FIXED_BYTES = 7;
 const COUNT_BYTES = 6;
-export const ID_BYTES = 12;
+export const COLLECTION_ID_BYTES = 12;
 /** The size of the count and id in a collection's header, which precede the type-specific state. */
-export const COLLECTION_BYTES = COUNT_BYTES + ID_BYTES;
+export const COLLECTION_HEADER_BYTES = COUNT_BYTES + COLLECTION_ID_BYTES;
 
 /** Returns the key's type from its header. */
 export function headerType(row: Uint8Array): KeyType {
@@ -32,36 +32,36 @@ export function headerExpiry(row: Uint8Array): number {
 }
 
 /** Returns the offset of the header's type-specific body, which for a string is its value. */
-export function bodyAt(row: Uint8Array): number {
+export function headerBodyOffset(row: Uint8Array): number {
   if (((row[0] as number) & LONG) === 0) return FIXED_BYTES;
   return FIXED_BYTES + 4 + asBuffer(row).readUInt32LE(FIXED_BYTES);
 }
 
 /** Returns a string's value as a view of its header row. */
 export function stringValue(row: Uint8Array): Buffer {
-  return asBuffer(row).subarray(bodyAt(row));
+  return asBuffer(row).subarray(headerBodyOffset(row));
 }
 
 /** Returns the number of fields from a hash's header. */
-export function hashCount(row: Uint8Array): number {
-  return asBuffer(row).readUInt32LE(bodyAt(row));
+export function hashFieldCount(row: Uint8Array): number {
+  return asBuffer(row).readUInt32LE(headerBodyOffset(row));
 }
 
 export function collectionCount(row: Uint8Array): number {
-  return asBuffer(row).readUIntLE(bodyAt(row), COUNT_BYTES);
+  return asBuffer(row).readUIntLE(headerBodyOffset(row), COUNT_BYTES);
 }
 
 export function collectionId(row: Uint8Array): Key {
-  const at = bodyAt(row) + COUNT_BYTES;
-  return latin1Of(asBuffer(row), at, at + ID_BYTES);
+  const at = headerBodyOffset(row) + COUNT_BYTES;
+  return decodeLatin1(asBuffer(row), at, at + COLLECTION_ID_BYTES);
 }
 
 /**
  * Writes a collection's count and id. writeHeaderStart() must have been called on the row first.
  */
 export function writeCollectionBody(row: Buffer, count: number, id: Key): void {
-  const at = row.writeUIntLE(count, bodyAt(row), COUNT_BYTES);
-  for (let i = 0; i < ID_BYTES; i++) row[at + i] = id.charCodeAt(i);
+  const at = row.writeUIntLE(count, headerBodyOffset(row), COUNT_BYTES);
+  for (let i = 0; i < COLLECTION_ID_BYTES; i++) row[at + i] = id.charCodeAt(i);
 }
 
 /**
@@ -76,21 +76,21 @@ export function headerKey(tail: Key, row: Uint8Array): Key {
 }
 
 /** The name and type of a key. */
-export interface HeaderStart {
+export interface KeyAndType {
   readonly key: Key;
   readonly type: KeyType;
 }
 
 /** Returns the size of a header whose body has `bodyBytes` bytes. */
 export function headerSize(key: Key, bodyBytes: number): number {
-  return FIXED_BYTES + (isLong(key) ? 4 + key.length : 0) + bodyBytes;
+  return FIXED_BYTES + (isLongName(key) ? 4 + key.length : 0) + bodyBytes;
 }
 
 /**
  * Writes the type, expiry (Unix ms, or 0 for none) and any long name. Returns the body's offset.
  */
-export function writeHeaderStart(into: Buffer, { key, type }: HeaderStart, expiry: number): number {
-  const long = isLong(key);
+export function writeHeaderStart(into: Buffer, { key, type }: KeyAndType, expiry: number): number {
+  const long = isLongName(key);
   into[0] = long ? type | LONG : type;
   into.writeUIntLE(expiry, 1, 6);
   if (!long) return FIXED_BYTES;

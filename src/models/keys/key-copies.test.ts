@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { memoryEngine } from "../../../test/support/memory-engine.ts";
 import { must } from "../../base/assert.ts";
-import { copyOf, replaceKey } from "./key-copies.ts";
-import { countKeys, countTimedKeys } from "./keys.ts";
+import { readKeyCopy, replaceKey } from "./key-copies.ts";
+import { countKeys, countKeysWithExpiry } from "./keys.ts";
 import { expiryPrefixEnd } from "./rows.ts";
 
 test("replaceKey() restores a key with its expiry and count, without notifications", async (t) => {
@@ -20,11 +20,14 @@ test("replaceKey() restores a key with its expiry and count, without notificatio
   const target = to.openSession();
   const { space } = source.keys();
   const header = must(source.view().get(space.header(key)));
-  assert.equal(copyOf(source.view(), space, { key, header, bytesMax: 1 }).fields.length, 1);
-  const copy = copyOf(source.view(), space, { key, header });
+  assert.equal(readKeyCopy(source.view(), space, { key, header, bytesMax: 1 }).fields.length, 1);
+  const copy = readKeyCopy(source.view(), space, { key, header });
   target.write((tx) => replaceKey(tx, target.keys(), { key, copy }));
   assert.deepEqual(await to.keys.hash.getAll(key), await from.keys.hash.getAll(key));
-  assert.deepEqual([countKeys(target.view(), space), countTimedKeys(target.view(), space)], [1, 1]);
+  assert.deepEqual(
+    [countKeys(target.view(), space), countKeysWithExpiry(target.view(), space)],
+    [1, 1],
+  );
   target.write((tx) => replaceKey(tx, target.keys(), { key, copy: undefined }));
   assert.deepEqual([...target.view().range(space.headers, expiryPrefixEnd)], []);
 });

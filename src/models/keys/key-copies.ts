@@ -6,40 +6,40 @@ import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { bodyAt, headerExpiry, headerType } from "./header.ts";
+import { headerBodyOffset, headerExpiry, headerType } from "./header.ts";
 import { elementsPrefix } from "./key-types.ts";
 import { putHeader, removeKey } from "./keys.ts";
 import type { KeyContext, KeyWatcher } from "./keys.ts";
 import type { Keyspace } from "./rows.ts";
 
 /** An element row: the part of its row key after elementsPrefix(), and its value. */
-export type FieldRow = readonly [tail: Key, value: Uint8Array];
+export type ElementRow = readonly [tail: Key, value: Uint8Array];
 
 export interface KeyCopy {
   readonly header: Uint8Array;
-  readonly fields: readonly FieldRow[];
+  readonly fields: readonly ElementRow[];
 }
 
 /** Copies a key's header and up to about `bytesMax` bytes of its element rows. */
-export function copyOf(
+export function readKeyCopy(
   view: ReadView,
   space: Keyspace,
   { key, header, bytesMax }: { key: Key; header: Uint8Array; bytesMax?: number },
 ): KeyCopy {
   const prefix = elementsPrefix(space, key, header);
-  const fields = prefix === undefined ? [] : fieldRows(view, prefix, { bytesMax });
+  const fields = prefix === undefined ? [] : readElementRows(view, prefix, { bytesMax });
   return { header: Buffer.from(header), fields };
 }
 
 /**
  * Copies the rows under `prefix` that follow the suffix `after`, until they total `bytesMax` bytes.
  */
-export function fieldRows(
+export function readElementRows(
   view: ReadView,
   prefix: Key,
   { after, bytesMax = Infinity }: { after?: Key | undefined; bytesMax?: number | undefined },
-): FieldRow[] {
-  const rows: FieldRow[] = [];
+): ElementRow[] {
+  const rows: ElementRow[] = [];
   let bytes = 0;
   const start = after === undefined ? prefix : `${prefix}${after}\0`;
   for (const [row, value] of view.range(start, keyAfterPrefix(prefix))) {
@@ -56,12 +56,12 @@ export function replaceKey(
   { space, now, watcher }: KeyContext,
   { key, copy }: { readonly key: Key; readonly copy: KeyCopy | undefined },
 ): void {
-  const keys = { space, now, watcher: silent(watcher) };
+  const keys = { space, now, watcher: withoutNotifications(watcher) };
   const row = tx.get(space.header(key));
   if (row !== undefined) removeKey(tx, keys, { key, row });
   if (copy === undefined) return;
   const { header, fields } = copy;
-  const body = header.subarray(bodyAt(header));
+  const body = header.subarray(headerBodyOffset(header));
   const expiry = headerExpiry(header) || "none";
   const about = { type: headerType(header), expiry, bodyBytes: body.length } as const;
   putHeader(tx, keys, { key, ...about, before: undefined }).set(body);
@@ -71,7 +71,7 @@ export function replaceKey(
 }
 
 /** Wraps a watcher so that it tracks expiries and reads but sends no keyspace notifications. */
-export function silent(watcher: KeyWatcher): KeyWatcher {
+export function withoutNotifications(watcher: KeyWatcher): KeyWatcher {
   return {
     reads: watcher.reads,
     newId: watcher.newId,

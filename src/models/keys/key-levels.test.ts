@@ -1,9 +1,9 @@
 /** engine/monitor/list-keys.test.ts compares whole listings with a reference model. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { levelOf } from "./key-levels.ts";
+import { prefixThroughSeparator } from "./key-levels.ts";
 
-test("levelOf() ends at the first separator after the prefix", () => {
+test("prefixThroughSeparator() ends at the first separator after the prefix", () => {
   const cases = [
     ["a:b:c", "", ":", "a:"],
     ["a:b:c", "a:", ":", "a:b:"],
@@ -13,6 +13,6 @@ test("levelOf() ends at the first separator after the prefix", () => {
     [`${"x".repeat(900)}:a`, "", ":", undefined],
   ] as const;
   for (const [key, prefix, separator, level] of cases) {
-    assert.equal(levelOf(key, prefix, separator), level, `${key} ${prefix}`);
+    assert.equal(prefixThroughSeparator(key, prefix, separator), level, `${key} ${prefix}`);
   }
 });

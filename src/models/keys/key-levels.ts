@@ -7,14 +7,14 @@ import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { headerExpiry, headerKey } from "./header.ts";
 import type { KeyTypeName } from "./header.ts";
-import { typeRowOf } from "./key-types.ts";
+import { keyTypeInfoOfHeader } from "./key-types.ts";
 import type { Keyspace } from "./rows.ts";
 
 /**
  * The number of leading bytes that appear unchanged in the row key of even a long key; see
  * shortened().
  */
-const SAME_BYTES_MAX = 800;
+const VERBATIM_BYTES_MAX = 800;
 /**
  * The limits of one scan slice. Bytes are limited too, because a string's value is in its header
  * row.
@@ -48,11 +48,11 @@ export interface KeySlice {
  * A visitor's decision about a key. "taken" continues the scan, "stop" leaves the key for the next
  * slice, and `{ level }` ends the slice and skips all keys with that prefix.
  */
-export type Taking = "taken" | "stop" | { readonly level: Key };
+export type KeyScanDecision = "taken" | "stop" | { readonly level: Key };
 
 /** Returns the scan cursor at which the keys with `prefix` begin. */
-export function placeOf(prefix: Key): Key {
-  return prefix.slice(0, SAME_BYTES_MAX);
+export function scanCursorForPrefix(prefix: Key): Key {
+  return prefix.slice(0, VERBATIM_BYTES_MAX);
 }
 
 /**
@@ -62,9 +62,9 @@ export function placeOf(prefix: Key): Key {
 export function scanKeySlice(
   view: ReadView,
   { space, now, prefix }: KeyScan,
-  { from, take }: { readonly from: Key; readonly take: (key: ListedKey) => Taking },
+  { from, take }: { readonly from: Key; readonly take: (key: ListedKey) => KeyScanDecision },
 ): KeySlice {
-  const start = placeOf(prefix);
+  const start = scanCursorForPrefix(prefix);
   const end = keyAfterPrefix(space.headers + start) as Key;
   const begin = space.headers + (from > start ? from : start);
   let scanned = 0;
@@ -86,22 +86,22 @@ export function scanKeySlice(
  * Returns the key through the first separator after the prefix, or undefined if there is no
  * separator.
  */
-export function levelOf(key: Key, prefix: Key, separator: Key): Key | undefined {
+export function prefixThroughSeparator(key: Key, prefix: Key, separator: Key): Key | undefined {
   const at = separator === "" ? -1 : key.indexOf(separator, prefix.length);
   const end = at + separator.length;
   // A longer level cannot be skipped with one seek, because the rows of its keys are not adjacent.
-  return at < 0 || end > SAME_BYTES_MAX ? undefined : key.slice(0, end);
+  return at < 0 || end > VERBATIM_BYTES_MAX ? undefined : key.slice(0, end);
 }
 
 /**
  * Returns the wanted key nearest to `prefix` in the given direction, scanning at most one slice.
  */
-export function neighbourOf(
+export function findNearestKey(
   view: ReadView,
   { space, now, prefix }: KeyScan,
   { reverse, isWanted }: { readonly reverse: boolean; readonly isWanted: (key: Key) => boolean },
 ): Key | undefined {
-  const at = space.headers + placeOf(prefix);
+  const at = space.headers + scanCursorForPrefix(prefix);
   const [start, end] = reverse ? [space.headers, at] : [at, space.headersEnd];
   let bytes = 0;
   for (const [row, value] of view.range(start, end, { reverse, limit: SLICE_ROWS })) {
@@ -117,7 +117,7 @@ export function neighbourOf(
 function listedKey(place: Key, row: Uint8Array, now: number): ListedKey | undefined {
   const expiresAt = headerExpiry(row);
   if (expiresAt !== 0 && expiresAt <= now) return undefined;
-  const { name, size } = typeRowOf(row);
+  const { name, size } = keyTypeInfoOfHeader(row);
   return {
     key: headerKey(place, row),
     type: name,

@@ -6,12 +6,12 @@
 import { keyAfterPrefix, readKeyBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { WriteSink } from "../../shard/write-overlay.ts";
-import { countPrefix, expiryPrefix, fieldKind, headerKind } from "./rows.ts";
+import { countPrefix, expiryPrefix, fieldRowPrefix, headerRowPrefix } from "./rows.ts";
 
 /** Where the namespace's id ends in a row key. */
 const NAMESPACE_END = 6;
 
-export class KeyNames implements WriteSink {
+export class AffectedKeyCollector implements WriteSink {
   /** The header row keys of the affected keys, or undefined if any key may be affected. */
   names: Set<Key> | undefined = new Set();
 
@@ -23,8 +23,8 @@ export class KeyNames implements WriteSink {
   };
 
   put(row: Key): void {
-    if (row.startsWith(headerKind)) this.names?.add(row);
-    else if (row.startsWith(fieldKind)) this.names?.add(hashOf(row).name);
+    if (row.startsWith(headerRowPrefix)) this.names?.add(row);
+    else if (row.startsWith(fieldRowPrefix)) this.names?.add(hashOf(row).name);
   }
 
   delete(row: Key): void {
@@ -32,8 +32,8 @@ export class KeyNames implements WriteSink {
   }
 
   deleteRange(start: Key, end: Key | undefined): void {
-    if (start >= expiryPrefix || (end !== undefined && end <= headerKind)) return;
-    const isOfHash = start.startsWith(fieldKind) && start.length > NAMESPACE_END;
+    if (start >= expiryPrefix || (end !== undefined && end <= headerRowPrefix)) return;
+    const isOfHash = start.startsWith(fieldRowPrefix) && start.length > NAMESPACE_END;
     const hash = isOfHash ? hashOf(start) : undefined;
     if (hash !== undefined && end !== undefined && end <= hash.end) this.names?.add(hash.name);
     else this.names = undefined;
@@ -42,6 +42,6 @@ export class KeyNames implements WriteSink {
 
 function hashOf(field: Key): { readonly name: Key; readonly end: Key } {
   const { bytes, next } = readKeyBytes(field, NAMESPACE_END);
-  const name = headerKind + field.slice(fieldKind.length, NAMESPACE_END) + bytes;
+  const name = headerRowPrefix + field.slice(fieldRowPrefix.length, NAMESPACE_END) + bytes;
   return { name, end: keyAfterPrefix(field.slice(0, next)) as Key };
 }

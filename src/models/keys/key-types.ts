@@ -5,17 +5,17 @@
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import {
-  bodyAt,
+  headerBodyOffset,
   collectionCount,
   collectionId,
-  hashCount,
+  hashFieldCount,
   headerType,
   keyTypes,
 } from "./header.ts";
 import type { KeyTypeName } from "./header.ts";
 import type { Keyspace } from "./rows.ts";
 
-export interface KeyTypeRow {
+export interface KeyTypeInfo {
   /** The name that TYPE returns, which is also the type's class of keyspace notifications. */
   readonly name: KeyTypeName;
   /**
@@ -37,15 +37,20 @@ export interface KeyTypeRow {
 
 const collection = { rowsBy: "id", size: collectionCount } as const;
 
-const table: { readonly [Name in KeyTypeName]: KeyTypeRow & { readonly name: Name } } = {
+const table: { readonly [Name in KeyTypeName]: KeyTypeInfo & { readonly name: Name } } = {
   string: {
     name: "string",
     rowsBy: undefined,
-    size: (header) => header.length - bodyAt(header),
+    size: (header) => header.length - headerBodyOffset(header),
     events: "set setrange setbit append incrby incrbyfloat pfadd",
     mayBeEmpty: true,
   },
-  hash: { name: "hash", rowsBy: "name", size: hashCount, events: "hset hdel hincrby hincrbyfloat" },
+  hash: {
+    name: "hash",
+    rowsBy: "name",
+    size: hashFieldCount,
+    events: "hset hdel hincrby hincrbyfloat",
+  },
   list: {
     name: "list",
     ...collection,
@@ -79,33 +84,33 @@ const table: { readonly [Name in KeyTypeName]: KeyTypeRow & { readonly name: Nam
 
 export const keyTypeNames = Object.values(table).map(({ name }) => name);
 
-const byNumber: KeyTypeRow[] = [];
+const byNumber: KeyTypeInfo[] = [];
 const byEvent = new Map<string, KeyTypeName>();
 for (const row of Object.values(table)) {
   byNumber[keyTypes[row.name]] = row;
   for (const event of row.events.split(/\s+/)) byEvent.set(event, row.name);
 }
 
-export function keyTypeRow(type: number): KeyTypeRow {
+export function keyTypeInfo(type: number): KeyTypeInfo {
   const row = byNumber[type];
   if (row !== undefined) return row;
   throw new CronosError("CORRUPTION", `Cannot read a key of type ${type}: the type is unknown`);
 }
 
-export function typeRowOf(header: Uint8Array): KeyTypeRow {
-  return keyTypeRow(headerType(header));
+export function keyTypeInfoOfHeader(header: Uint8Array): KeyTypeInfo {
+  return keyTypeInfo(headerType(header));
 }
 
 /**
  * Returns the key type of a keyspace notification, or undefined for a generic event such as "del".
  */
-export function typeOfEvent(event: string): KeyTypeName | undefined {
+export function keyTypeOfNotification(event: string): KeyTypeName | undefined {
   return byEvent.get(event);
 }
 
 /** Returns the prefix of all of a key's rows other than its header, or undefined for a string. */
 export function elementsPrefix(space: Keyspace, key: Key, header: Uint8Array): Key | undefined {
-  const { rowsBy } = typeRowOf(header);
+  const { rowsBy } = keyTypeInfoOfHeader(header);
   if (rowsBy === undefined) return undefined;
   return rowsBy === "name" ? space.hashFields(key) : space.elements + collectionId(header);
 }

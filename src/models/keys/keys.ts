@@ -10,11 +10,11 @@ import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { RowAssumption, CheckedView, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { emptyDamagedKey } from "./damaged-key.ts";
+import { resetDamagedKey } from "./damaged-key.ts";
 import { headerExpiry, headerSize, headerType, writeHeaderStart } from "./header.ts";
-import type { HeaderStart, KeyType } from "./header.ts";
+import type { KeyAndType, KeyType } from "./header.ts";
 import { WrongTypeError } from "./key-error.ts";
-import { elementsPrefix, keyTypeRow, typeRowOf } from "./key-types.ts";
+import { elementsPrefix, keyTypeInfo, keyTypeInfoOfHeader } from "./key-types.ts";
 import { countPrefix, countPrefixEnd } from "./rows.ts";
 import type { Keyspace } from "./rows.ts";
 
@@ -32,7 +32,7 @@ export interface KeyChange {
 }
 
 /** How many reads found their key, and how many did not. */
-export interface KeyReads {
+export interface KeyHitCounters {
   hits: number;
   misses: number;
 }
@@ -40,7 +40,7 @@ export interface KeyReads {
 /** Notified of changes to keys. */
 export interface KeyWatcher {
   /** The hit and miss counters, which read operations increment. */
-  readonly reads: KeyReads;
+  readonly reads: KeyHitCounters;
   /** Whether changed() is to be called at all. */
   readonly enabled: boolean;
   changed(change: KeyChange): void;
@@ -68,7 +68,7 @@ export interface KeyContext {
 }
 
 /** Reports what happened to a key, once it is durable. */
-export function changed(
+export function notifyKeyChanged(
   tx: Transaction,
   keys: KeyContext,
   { event, key }: { readonly event: string; readonly key: Key },
@@ -84,7 +84,7 @@ export function changed(
 export function findHeader(view: CheckedView, keys: KeyContext, key: Key): Uint8Array | undefined {
   const header = keys.space.header(key);
   const row = view.get(header);
-  if (row === undefined || isThere(row, keys.now)) return row;
+  if (row === undefined || isLive(row, keys.now)) return row;
   view.assume?.(header, { holds: stays(false, keys.now) });
   return undefined;
 }
@@ -110,21 +110,28 @@ export function countRead({ watcher: { reads } }: KeyContext, row: Uint8Array | 
  *   presence   the key's existence; the write replaces or removes the header
  *   nothing    no part; the write replaces the header unconditionally
  */
-export type RestsOn = "key" | "type" | "presence" | "nothing";
+export type WriteDependency = "key" | "type" | "presence" | "nothing";
 
 /**
  * Returns the key's header for a write, or undefined if it is missing. An expired key is removed
  * first.
  */
-export function findForWrite(tx: Transaction, keys: KeyContext, key: Key): Uint8Array | undefined {
-  return findForChange(tx, keys, { key, restsOn: "key" });
-}
-
-/** Works like findForWrite(), but conflicts only with changes to the state that `restsOn` names. */
-export function findForChange(
+export function findHeaderForWrite(
   tx: Transaction,
   keys: KeyContext,
-  change: { readonly key: Key; readonly restsOn: RestsOn },
+  key: Key,
+): Uint8Array | undefined {
+  return findHeaderWithDependency(tx, keys, { key, restsOn: "key" });
+}
+
+/**
+ * Works like findHeaderForWrite(), but conflicts only with changes to the state that `restsOn`
+ * names.
+ */
+export function findHeaderWithDependency(
+  tx: Transaction,
+  keys: KeyContext,
+  change: { readonly key: Key; readonly restsOn: WriteDependency },
 ): Uint8Array | undefined {
   const { key } = change;
   let { restsOn } = change;
@@ -135,11 +142,11 @@ export function findForChange(
   } catch (error) {
     const needsOld = restsOn === "key" || restsOn === "type";
     if (needsOld || !isCronosError(error, "CORRUPTION")) throw error;
-    found = emptyDamagedKey(tx, keys.space, key);
+    found = resetDamagedKey(tx, keys.space, key);
     restsOn = "key";
   }
   const row = found;
-  const isFound = row !== undefined && isThere(row, keys.now);
+  const isFound = row !== undefined && isLive(row, keys.now);
   if (isFound && restsOn === "type") {
     tx.assume?.(header, typeStays(headerType(row), keys.now));
   } else if (restsOn === "nothing" || (row !== undefined && !(isFound && restsOn === "key"))) {
@@ -150,23 +157,23 @@ export function findForChange(
   }
   if (row === undefined || isFound) return row;
   removeKey(tx, keys, { key, row });
-  changed(tx, keys, { event: "expired", key });
+  notifyKeyChanged(tx, keys, { event: "expired", key });
   return undefined;
 }
 
-function isThere(row: Uint8Array | undefined, now: number): boolean {
+function isLive(row: Uint8Array | undefined, now: number): boolean {
   if (row === undefined) return false;
   const expiry = headerExpiry(row);
   return expiry === 0 || expiry > now;
 }
 
 function stays(wasThere: boolean, now: number): RowAssumption["holds"] {
-  return (row) => isThere(row, now) === wasThere;
+  return (row) => isLive(row, now) === wasThere;
 }
 
 function typeStays(type: KeyType, now: number): RowAssumption {
   return {
-    holds: (row) => row !== undefined && isThere(row, now) && headerType(row) === type,
+    holds: (row) => row !== undefined && isLive(row, now) && headerType(row) === type,
     // There is nothing to correct, but the callback's presence shows that a write depends on this
     // row.
     mend: () => {},
@@ -179,7 +186,11 @@ function typeStays(type: KeyType, now: number): RowAssumption {
  */
 function replacing(
   { space, now, watcher }: KeyContext,
-  write: { readonly key: Key; readonly seen: Uint8Array | undefined; readonly restsOn: RestsOn },
+  write: {
+    readonly key: Key;
+    readonly seen: Uint8Array | undefined;
+    readonly restsOn: WriteDependency;
+  },
 ): RowAssumption {
   const { key, seen, restsOn } = write;
   const was = countOf(seen);
@@ -188,8 +199,8 @@ function replacing(
   const removed = prefixOf(seen);
   // The write deletes the rows under the id that it read. After a RENAME, they belong to another
   // key.
-  const needsSameRows = seen !== undefined && typeRowOf(seen).rowsBy === "id";
-  const holds = restsOn === "nothing" ? () => true : stays(isThere(seen, now), now);
+  const needsSameRows = seen !== undefined && keyTypeInfoOfHeader(seen).rowsBy === "id";
+  const holds = restsOn === "nothing" ? () => true : stays(isLive(seen, now), now);
   return {
     holds: needsSameRows ? (row) => holds(row) && prefixOf(row) === removed : holds,
     // The count and expiry rows were updated for the header that was read, so correct them for the
@@ -198,14 +209,14 @@ function replacing(
     mend: (tx, row) => {
       const is = countOf(row);
       const delta = { keys: was.keys - is.keys, timed: was.timed - is.timed };
-      if (delta.keys !== 0 || delta.timed !== 0) addToCount(tx, space, delta);
+      if (delta.keys !== 0 || delta.timed !== 0) addToKeyCounts(tx, space, delta);
       const expiryIs = row === undefined ? 0 : headerExpiry(row);
       if (expiryIs !== expiryWas) {
         if (expiryIs !== 0) tx.delete(space.expiry(key, expiryIs));
         if (expiryWas !== 0) putExpiryRow(tx, { space, now, watcher }, { key, expiry: expiryWas });
       }
       if (row === undefined || prefixOf(row) === removed) return;
-      removeBody(tx, { space, now, watcher }, { key, row });
+      removeElementRows(tx, { space, now, watcher }, { key, row });
     },
   };
 }
@@ -219,7 +230,7 @@ function countOf(row: Uint8Array | undefined): { readonly keys: number; readonly
 /** Throws WRONGTYPE unless the row, if there is one, is of the type. */
 export function requireType(row: Uint8Array | undefined, type: KeyType): void {
   if (row === undefined || headerType(row) === type) return;
-  throw new WrongTypeError(typeRowOf(row).name, keyTypeRow(type).name);
+  throw new WrongTypeError(keyTypeInfoOfHeader(row).name, keyTypeInfo(type).name);
 }
 
 /**
@@ -235,7 +246,7 @@ export function expiryTimeOf(expiry: NewExpiry, before: Uint8Array | undefined):
 }
 
 /** Describes a header to write. */
-export interface NewHeader extends HeaderStart {
+export interface NewHeader extends KeyAndType {
   readonly expiry: NewExpiry;
   /** The header being replaced, or undefined for a new key. */
   readonly before: Uint8Array | undefined;
@@ -262,9 +273,9 @@ export function putHeaderRow(tx: Transaction, keys: KeyContext, header: NewHeade
   }
   const timed = (expiry === 0 ? 0 : 1) - (expiryBefore === 0 ? 0 : 1);
   if (before === undefined) {
-    addToCount(tx, keys.space, { keys: 1, timed });
-    changed(tx, keys, { event: "new", key });
-  } else if (timed !== 0) addToCount(tx, keys.space, { keys: 0, timed });
+    addToKeyCounts(tx, keys.space, { keys: 1, timed });
+    notifyKeyChanged(tx, keys, { event: "new", key });
+  } else if (timed !== 0) addToKeyCounts(tx, keys.space, { keys: 0, timed });
   const row = tx.reserve(keys.space.header(key), headerSize(key, header.bodyBytes));
   writeHeaderStart(row, header, expiry);
   return row;
@@ -282,7 +293,7 @@ export function putExpiry(
   if (before !== 0) tx.delete(keys.space.expiry(key, before));
   if (expiry !== 0) putExpiryRow(tx, keys, { key, expiry });
   const timed = (expiry === 0 ? 0 : 1) - (before === 0 ? 0 : 1);
-  if (timed !== 0) addToCount(tx, keys.space, { keys: 0, timed });
+  if (timed !== 0) addToKeyCounts(tx, keys.space, { keys: 0, timed });
   const copy = tx.reserve(keys.space.header(key), row.length);
   copy.set(row);
   copy.writeUIntLE(expiry, 1, 6);
@@ -308,7 +319,7 @@ export function removeKey(
   { key, row }: { readonly key: Key; readonly row: Uint8Array },
 ): void {
   removeHeader(tx, keys, { key, row });
-  removeBody(tx, keys, { key, row });
+  removeElementRows(tx, keys, { key, row });
 }
 
 /** Removes a key, but not the rows of its elements. */
@@ -320,11 +331,11 @@ export function removeHeader(
   tx.delete(keys.space.header(key));
   const expiry = headerExpiry(row);
   if (expiry !== 0) tx.delete(keys.space.expiry(key, expiry));
-  addToCount(tx, keys.space, { keys: -1, timed: expiry === 0 ? 0 : -1 });
+  addToKeyCounts(tx, keys.space, { keys: -1, timed: expiry === 0 ? 0 : -1 });
 }
 
 /** Removes a key's element rows, but not its header. */
-export function removeBody(
+export function removeElementRows(
   tx: Transaction,
   keys: KeyContext,
   { key, row }: { readonly key: Key; readonly row: Uint8Array },
@@ -335,18 +346,20 @@ export function removeBody(
 
 /** Returns how many keys the namespace has; expired ones count until they are removed. */
 export function countKeys(view: ReadView, space: Keyspace): number {
-  return countsOf(view.get(space.countKey)).keys;
+  return decodeKeyCounts(view.get(space.countKey)).keys;
 }
 
 /** Returns the total number of keys in all namespaces. */
 export function countAllKeys(view: ReadView): number {
-  const counts = Array.from(view.range(countPrefix, countPrefixEnd), ([, row]) => countsOf(row));
+  const counts = Array.from(view.range(countPrefix, countPrefixEnd), ([, row]) =>
+    decodeKeyCounts(row),
+  );
   return counts.reduce((sum, { keys }) => sum + keys, 0);
 }
 
 /** Returns the number of keys in the namespace that have an expiry. */
-export function countTimedKeys(view: ReadView, space: Keyspace): number {
-  return countsOf(view.get(space.countKey)).timed;
+export function countKeysWithExpiry(view: ReadView, space: Keyspace): number {
+  return decodeKeyCounts(view.get(space.countKey)).timed;
 }
 
 /** The number of keys in a namespace, and the number of those that have an expiry. */
@@ -355,20 +368,20 @@ export interface KeyCounts {
   readonly timed: number;
 }
 
-export function addToCount(tx: Transaction, space: Keyspace, delta: KeyCounts): void {
+export function addToKeyCounts(tx: Transaction, space: Keyspace, delta: KeyCounts): void {
   // modify() does not count as a read, so two transactions that add keys do not conflict.
   tx.modify(space.countKey, (before) => {
-    const { keys, timed } = countsOf(before);
+    const { keys, timed } = decodeKeyCounts(before);
     return countsRow({ keys: keys + delta.keys, timed: timed + delta.timed });
   });
 }
 
 /** Stores the count of keys of a namespace. */
-export function putCounts(tx: Transaction, space: Keyspace, counts: KeyCounts): void {
+export function putKeyCounts(tx: Transaction, space: Keyspace, counts: KeyCounts): void {
   tx.put(space.countKey, countsRow(counts));
 }
 
-export function countsOf(row: Uint8Array | undefined): KeyCounts {
+export function decodeKeyCounts(row: Uint8Array | undefined): KeyCounts {
   if (row === undefined) return { keys: 0, timed: 0 };
   const bytes = asBuffer(row);
   return { keys: bytes.readUIntLE(0, 6), timed: bytes.readUIntLE(6, 6) };

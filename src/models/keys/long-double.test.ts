@@ -1,12 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { addLongDoubles, formatLongDouble, parseLongDouble, sumText } from "./long-double.ts";
+import {
+  addLongDoubles,
+  formatLongDouble,
+  parseLongDouble,
+  formatLongDoubleSum,
+} from "./long-double.ts";
 
 const parse = (text: string) => parseLongDouble(Buffer.from(text));
-const sum = (a: string, b: string): string => sumText(parse(a), parse(b));
+const sum = (a: string, b: string): string => formatLongDoubleSum(parse(a), parse(b));
 
-test("sumText: adds decimal numbers as an 80-bit float does", () => {
+test("formatLongDoubleSum: adds decimal numbers as an 80-bit float does", () => {
   assert.equal(sum("0.1", "0.2"), "0.3");
   assert.equal(sum("10.5", "0.1"), "10.6");
   assert.equal(sum("5.0e3", "2.0e2"), "5200");
@@ -16,7 +21,7 @@ test("sumText: adds decimal numbers as an 80-bit float does", () => {
   assert.equal(sum("0x10", "1"), "17");
 });
 
-test("sumText: an infinite sum is refused", () => {
+test("formatLongDoubleSum: an infinite sum is refused", () => {
   assert.throws(() => sum("inf", "1"), /NaN or Infinity/);
   assert.throws(() => sum("1.1e4932", "1.1e4932"), /NaN or Infinity/);
 });

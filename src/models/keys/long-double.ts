@@ -83,7 +83,10 @@ export function formatLongDouble({ mantissa, exponent }: LongDouble): string {
 }
 
 /** Returns the sum as text. Throws when it is infinite. */
-export function sumText(a: LongDouble | "infinite", b: LongDouble | "infinite"): string {
+export function formatLongDoubleSum(
+  a: LongDouble | "infinite",
+  b: LongDouble | "infinite",
+): string {
   const sum = a === "infinite" || b === "infinite" ? undefined : addLongDoubles(a, b);
   if (sum === undefined) throw new KeyError(incrementNaN);
   return formatLongDouble(sum);

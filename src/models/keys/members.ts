@@ -16,20 +16,20 @@ const DRAW_ROWS = 32;
 
 const noBytes = new Uint8Array(0);
 
-export function memberTail(member: Key): Key {
+export function memberKeySuffix(member: Key): Key {
   if (member.length < LONG_MEMBER_BYTES) return member;
   return member.slice(0, LONG_MEMBER_BYTES) + sha256(member);
 }
 
-export function memberValue(member: Key): Uint8Array {
+export function memberRowValue(member: Key): Uint8Array {
   return member.length < LONG_MEMBER_BYTES ? noBytes : keyToBytes(member);
 }
 
-export function memberOf(tail: Key, value: Uint8Array): Key {
+export function decodeMember(tail: Key, value: Uint8Array): Key {
   return value.length === 0 ? tail : keyFromBytes(value);
 }
 
-export interface Population<T> {
+export interface SampleSource<T> {
   /** The number of items, which must be at least 1. */
   readonly size: number;
   readonly all: () => Iterable<T>;
@@ -41,7 +41,7 @@ export interface Population<T> {
  * Returns up to `count` distinct random items. A negative count returns -count items, which may
  * repeat.
  */
-export function sample<T>(from: Population<T>, count: number, random: Random): T[] {
+export function randomSample<T>(from: SampleSource<T>, count: number, random: Random): T[] {
   const wanted = count < 0 ? -count : Math.min(count, from.size);
   const counted =
     (limit = new ResultLimit()) =>

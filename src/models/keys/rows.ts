@@ -20,7 +20,7 @@
  *
  * Integers are big-endian in row keys and little-endian in values. A key or field name that is too
  * long for a row key is replaced there by its first bytes and its SHA-256. The result has exactly
- * LONG_BYTES bytes, so it cannot collide with a short name.
+ * LONG_NAME_BYTES bytes, so it cannot collide with a short name.
  */
 import type { Key } from "../../base/key.ts";
 import {
@@ -38,18 +38,18 @@ import { sha256 } from "../../base/sha256.ts";
 const kind = (number: number): Key => `K${keyU8(number)}`;
 export const countPrefix: Key = kind(0);
 export const countPrefixEnd: Key = kind(1);
-export const headerKind: Key = kind(1);
-export const fieldKind: Key = kind(2);
+export const headerRowPrefix: Key = kind(1);
+export const fieldRowPrefix: Key = kind(2);
 export const expiryPrefix: Key = kind(3);
 export const expiryPrefixEnd: Key = kind(4);
-export const elementKind: Key = kind(4);
+export const elementRowPrefix: Key = kind(4);
 /** The row key prefix of each kind of row. */
 export const rowKinds = {
   count: countPrefix,
-  header: headerKind,
-  field: fieldKind,
+  header: headerRowPrefix,
+  field: fieldRowPrefix,
   expiry: expiryPrefix,
-  element: elementKind,
+  element: elementRowPrefix,
 } as const;
 /** The prefix of all rows of the keys model. */
 export const keysPrefix: Key = "K";
@@ -59,7 +59,7 @@ export const keysPrefixEnd = keyAfterPrefix(keysPrefix);
  * The length to which long key and field names are shortened in row keys. Shorter names are
  * unchanged.
  */
-export const LONG_BYTES = 900;
+export const LONG_NAME_BYTES = 900;
 const HASH_BYTES = 32;
 
 /** The keyspace of one namespace: its prefixes, built once. */
@@ -81,12 +81,12 @@ export class Keyspace {
     this.namespaceId = namespaceId;
     this.#namespace = keyU32(namespaceId);
     this.countKey = countPrefix + this.#namespace;
-    this.headers = headerKind + this.#namespace;
+    this.headers = headerRowPrefix + this.#namespace;
     this.#lastHeader = this.headers;
     this.headersEnd = keyAfterPrefix(this.headers) as Key;
-    this.fields = fieldKind + this.#namespace;
+    this.fields = fieldRowPrefix + this.#namespace;
     this.fieldsEnd = keyAfterPrefix(this.fields) as Key;
-    this.elements = elementKind + this.#namespace;
+    this.elements = elementRowPrefix + this.#namespace;
     this.elementsEnd = keyAfterPrefix(this.elements) as Key;
   }
 
@@ -104,7 +104,7 @@ export class Keyspace {
 
   /** Returns the row key of a key's header. */
   header(key: Key): Key {
-    const tail = shortened(key);
+    const tail = shortenLongName(key);
     if (tail !== this.#lastKey) {
       this.#lastKey = tail;
       this.#lastHeader = joinKey(this.headers, tail);
@@ -114,12 +114,12 @@ export class Keyspace {
 
   /** Returns the row key prefix of a hash's fields. */
   hashFields(key: Key): Key {
-    return this.fields + keyBytes(shortened(key));
+    return this.fields + keyBytes(shortenLongName(key));
   }
 
   /** Returns the row key of a key's entry in the expiry index. */
   expiry(key: Key, at: number): Key {
-    return expiryPrefix + keyU48(at) + this.#namespace + shortened(key);
+    return expiryPrefix + keyU48(at) + this.#namespace + shortenLongName(key);
   }
 }
 
@@ -132,12 +132,12 @@ export function readExpiryKey(row: Key): { at: number; namespaceId: number; tail
  * Returns a key or field name for use in a row key. A long name becomes its first bytes and its
  * hash.
  */
-export function shortened(text: Key): Key {
-  if (text.length < LONG_BYTES) return text;
-  return text.slice(0, LONG_BYTES - HASH_BYTES) + sha256(text);
+export function shortenLongName(text: Key): Key {
+  if (text.length < LONG_NAME_BYTES) return text;
+  return text.slice(0, LONG_NAME_BYTES - HASH_BYTES) + sha256(text);
 }
 
 /** Returns whether a key or field name must be shortened in row keys. */
-export function isLong(text: Key): boolean {
-  return text.length >= LONG_BYTES;
+export function isLongName(text: Key): boolean {
+  return text.length >= LONG_NAME_BYTES;
 }

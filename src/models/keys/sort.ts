@@ -15,9 +15,9 @@ import { List } from "./lists/list.ts";
 import { ResultLimit } from "./result-limit.ts";
 import { listMembers, readSet } from "./sets/sets.ts";
 import { parseScore } from "./sorted/scores.ts";
-import { allPlaces } from "./sorted/sorted-set.ts";
-import { readSorted } from "./sorted/sorted-sets.ts";
-import { getTexts } from "./strings.ts";
+import { allSortKeys } from "./sorted/sorted-set.ts";
+import { readSortedSet } from "./sorted/sorted-sets.ts";
+import { getStrings } from "./strings.ts";
 
 /** In a pattern, the element replaces the first `*`, and `->field` names a field of a hash. */
 export interface SortRequest {
@@ -37,7 +37,7 @@ export interface SortRequest {
 
 type Found = Key | undefined;
 
-export function sortKey(view: ReadView, keys: KeyContext, request: SortRequest): Found[] {
+export function sortElements(view: ReadView, keys: KeyContext, request: SortRequest): Found[] {
   const { by = "#", offset, count, get } = request;
   const isSorted = request.by?.includes("*") ?? true;
   const elements = elementsOf(view, keys, request);
@@ -65,7 +65,7 @@ export function storeSort(
   keys: KeyContext,
   { request, key }: { readonly request: SortRequest; readonly key: Key },
 ): number {
-  const values = sortKey(tx, keys, request).map((value) => keyToBytes(value ?? ""));
+  const values = sortElements(tx, keys, request).map((value) => keyToBytes(value ?? ""));
   if (values.length === 0) deleteKey(tx, keys, key);
   else {
     const list = new List(tx, Collection.replacing(tx, keys, { key, type: keyTypes.list }));
@@ -85,8 +85,8 @@ function* elementsOf(view: ReadView, keys: KeyContext, request: SortRequest): Ge
     if (request.ordersSets) members.sort((a, b) => (reverse ? compare(b, a) : compare(a, b)));
     yield* members;
   } else if (type === keyTypes.zset) {
-    const set = must(readSorted(view, keys, key));
-    const all = { places: allPlaces, reverse, skip: 0, limit: set.size };
+    const set = must(readSortedSet(view, keys, key));
+    const all = { places: allSortKeys, reverse, skip: 0, limit: set.size };
     for (const { member } of set.read(all)) yield member;
   } else {
     const list = Collection.read(view, keys, { key, type: keyTypes.list });
@@ -134,7 +134,7 @@ function lookup(view: ReadView, keys: KeyContext, pattern: string): (element: Ke
   const name = arrow < 0 ? "" : pattern.slice(arrow + 2);
   const suffix = pattern.slice(star + 1, name === "" ? undefined : arrow);
   const read = (key: Key): Buffer | undefined => {
-    if (name === "") return getTexts(view, keys, [key])[0];
+    if (name === "") return getStrings(view, keys, [key])[0];
     const header = findHeader(view, keys, key);
     const isHash = header !== undefined && headerType(header) === keyTypes.hash;
     return isHash ? getField(view, keys, { key, name }) : undefined;

@@ -7,7 +7,7 @@ import { STRING_BYTES_MAX } from "./key-error.ts";
 import { countKeys } from "./keys.ts";
 import {
   appendString,
-  changeBytes,
+  editStringBytes,
   getAndExpire,
   getString,
   incrementString,
@@ -102,11 +102,11 @@ test("substring: clamps positions past the end", () => {
   assert.equal(substring(Buffer.alloc(0), 0, -1).length, 0);
 });
 
-test("changeBytes: bytes that stay as they are do not count as a change", async () => {
+test("editStringBytes: bytes that stay as they are do not count as a change", async () => {
   const db = await keysFixture();
   const fill = (lengthMin: number, byte: number): Buffer => {
     const change = (text: Buffer): Buffer => text.fill(byte);
-    return db.run((tx, keys) => changeBytes(tx, keys, { key: "k", lengthMin, change }));
+    return db.run((tx, keys) => editStringBytes(tx, keys, { key: "k", lengthMin, change }));
   };
   const rounds = [
     [0, 0],

@@ -16,22 +16,22 @@ import {
   offsetOutOfRange,
   stringTooLong,
 } from "./key-error.ts";
-import type { KeyContext, NewExpiry, RestsOn } from "./keys.ts";
+import type { KeyContext, NewExpiry, WriteDependency } from "./keys.ts";
 import {
-  changed,
+  notifyKeyChanged,
   countRead,
-  findForChange,
-  findForWrite,
+  findHeaderWithDependency,
+  findHeaderForWrite,
   putExpiry,
   putHeader,
   putHeaderRow,
   readHeader,
-  removeBody,
+  removeElementRows,
   removeHeader,
   removeKey,
   requireType,
 } from "./keys.ts";
-import { parseLongDouble, sumText } from "./long-double.ts";
+import { parseLongDouble, formatLongDoubleSum } from "./long-double.ts";
 import { int64Text, parseInt64 } from "./numbers.ts";
 
 export interface SetOptions {
@@ -66,7 +66,7 @@ export function getString(view: ReadView, keys: KeyContext, key: Key): Buffer | 
 }
 
 /** Implements MGET. The entry for a key is undefined if the key is missing or is not a string. */
-export function getTexts(
+export function getStrings(
   view: ReadView,
   keys: KeyContext,
   names: readonly Key[],
@@ -84,10 +84,10 @@ export function setString(
   { key, value }: { readonly key: Key; readonly value: Uint8Array },
 ): void {
   checkLength(value.length);
-  const before = findForChange(tx, keys, { key, restsOn: "nothing" });
-  if (before !== undefined) removeBody(tx, keys, { key, row: before });
+  const before = findHeaderWithDependency(tx, keys, { key, restsOn: "nothing" });
+  if (before !== undefined) removeElementRows(tx, keys, { key, row: before });
   store(tx, keys, { key, value, before, expiry: "none" });
-  changed(tx, keys, { event: "set", key });
+  notifyKeyChanged(tx, keys, { event: "set", key });
 }
 
 /** Implements SET with its options. */
@@ -98,21 +98,24 @@ export function setStringIf(
 ): SetResult {
   const { key, value, expiry } = set;
   checkLength(value.length);
-  const before = findForChange(tx, keys, { key, restsOn: restsOn(set, keys.now) });
+  const before = findHeaderWithDependency(tx, keys, {
+    key,
+    restsOn: dependencyOfSet(set, keys.now),
+  });
   if (set.wantsOld === true) requireType(before, keyTypes.string);
   const old = set.wantsOld === true && before !== undefined ? stringValue(before) : undefined;
   if (set.only === "absent" && before !== undefined) return { stored: false, old };
   if (set.only === "present" && before === undefined) return { stored: false, old };
-  if (before !== undefined) removeBody(tx, keys, { key, row: before });
+  if (before !== undefined) removeElementRows(tx, keys, { key, row: before });
   if (typeof expiry === "number" && expiry <= keys.now) {
     // The expiry has already passed, so behave as if the key had been stored and then expired.
     if (before !== undefined) removeHeader(tx, keys, { key, row: before });
-    changed(tx, keys, { event: "del", key });
+    notifyKeyChanged(tx, keys, { event: "del", key });
     return { stored: true, old };
   }
   store(tx, keys, { key, value, before, expiry });
-  changed(tx, keys, { event: "set", key });
-  if (typeof expiry === "number") changed(tx, keys, { event: "expire", key });
+  notifyKeyChanged(tx, keys, { event: "set", key });
+  if (typeof expiry === "number") notifyKeyChanged(tx, keys, { event: "expire", key });
   return { stored: true, old };
 }
 
@@ -120,7 +123,7 @@ export function setStringIf(
  * Returns the old state that a SET depends on. An unconditional SET needs none, so it does not
  * conflict.
  */
-function restsOn({ expiry, only, wantsOld }: SetOptions, now: number): RestsOn {
+function dependencyOfSet({ expiry, only, wantsOld }: SetOptions, now: number): WriteDependency {
   const isDue = typeof expiry === "number" && expiry <= now;
   return only === undefined && wantsOld !== true && expiry !== "keep" && !isDue ? "nothing" : "key";
 }
@@ -131,7 +134,7 @@ export function getAndExpire(
   keys: KeyContext,
   { key, expiry }: { readonly key: Key; readonly expiry: NewExpiry },
 ): Buffer | undefined {
-  const row = findForWrite(tx, keys, key);
+  const row = findHeaderForWrite(tx, keys, key);
   countRead(keys, row);
   if (row === undefined) return undefined;
   requireType(row, keyTypes.string);
@@ -139,24 +142,24 @@ export function getAndExpire(
   if (expiry === "keep") return value;
   if (typeof expiry === "number" && expiry <= keys.now) {
     removeKey(tx, keys, { key, row });
-    changed(tx, keys, { event: "del", key });
+    notifyKeyChanged(tx, keys, { event: "del", key });
     return value;
   }
   const had = headerExpiry(row) !== 0;
   putExpiry(tx, keys, { key, row, expiry: expiry === "none" ? 0 : expiry });
-  if (expiry !== "none") changed(tx, keys, { event: "expire", key });
-  else if (had) changed(tx, keys, { event: "persist", key });
+  if (expiry !== "none") notifyKeyChanged(tx, keys, { event: "expire", key });
+  else if (had) notifyKeyChanged(tx, keys, { event: "persist", key });
   return value;
 }
 
 /** Implements GETDEL. */
 export function getAndDelete(tx: Transaction, keys: KeyContext, key: Key): Buffer | undefined {
-  const row = findForWrite(tx, keys, key);
+  const row = findHeaderForWrite(tx, keys, key);
   countRead(keys, row);
   if (row === undefined) return undefined;
   requireType(row, keyTypes.string);
   removeKey(tx, keys, { key, row });
-  changed(tx, keys, { event: "del", key });
+  notifyKeyChanged(tx, keys, { event: "del", key });
   return stringValue(row);
 }
 
@@ -166,7 +169,7 @@ export function setAllIfAbsent(
   keys: KeyContext,
   pairs: readonly (readonly [Key, Uint8Array])[],
 ): boolean {
-  for (const [key] of pairs) if (findForWrite(tx, keys, key) !== undefined) return false;
+  for (const [key] of pairs) if (findHeaderForWrite(tx, keys, key) !== undefined) return false;
   for (const [key, value] of pairs) setString(tx, keys, { key, value });
   return true;
 }
@@ -177,7 +180,7 @@ export function appendString(
   keys: KeyContext,
   { key, value }: { readonly key: Key; readonly value: Uint8Array },
 ): number {
-  const before = findForWrite(tx, keys, key);
+  const before = findHeaderForWrite(tx, keys, key);
   requireType(before, keyTypes.string);
   const old = before === undefined ? noBytes : stringValue(before);
   const length = old.length + value.length;
@@ -187,7 +190,7 @@ export function appendString(
   const body = putHeader(tx, keys, header);
   body.set(old);
   body.set(value, old.length);
-  changed(tx, keys, { event: "append", key });
+  notifyKeyChanged(tx, keys, { event: "append", key });
   return length;
 }
 
@@ -208,7 +211,7 @@ export function overwriteString(
 ): number {
   const { key, offset, value } = write;
   if (offset < 0) throw new KeyError(offsetOutOfRange);
-  const before = findForWrite(tx, keys, key);
+  const before = findHeaderForWrite(tx, keys, key);
   requireType(before, keyTypes.string);
   const old = before === undefined ? noBytes : stringValue(before);
   if (value.length === 0) return old.length;
@@ -224,7 +227,7 @@ export function overwriteString(
   body.set(old);
   if (offset > old.length) body.fill(0, old.length, offset);
   body.set(value, offset);
-  changed(tx, keys, { event: "setrange", key });
+  notifyKeyChanged(tx, keys, { event: "setrange", key });
   return length;
 }
 
@@ -232,7 +235,7 @@ export function overwriteString(
  * Edits a string for SETBIT and BITFIELD. `change` modifies a copy of the bytes, which is padded
  * with zeros to `lengthMin`. The expiry is kept.
  */
-export function changeBytes<T>(
+export function editStringBytes<T>(
   tx: Transaction,
   keys: KeyContext,
   edit: {
@@ -242,7 +245,7 @@ export function changeBytes<T>(
   },
 ): T {
   const { key, lengthMin, change } = edit;
-  const before = findForWrite(tx, keys, key);
+  const before = findHeaderForWrite(tx, keys, key);
   requireType(before, keyTypes.string);
   const old = before === undefined ? noBytes : stringValue(before);
   const bodyBytes = Math.max(old.length, lengthMin);
@@ -253,7 +256,7 @@ export function changeBytes<T>(
   // As in Redis, a write that leaves the bytes unchanged does not count as a change.
   if (before !== undefined && bytes.equals(old)) return result;
   store(tx, keys, { key, value: bytes, before, expiry: "keep" });
-  changed(tx, keys, { event: "setbit", key });
+  notifyKeyChanged(tx, keys, { event: "setbit", key });
   return result;
 }
 
@@ -263,12 +266,12 @@ export function incrementString(
   keys: KeyContext,
   { key, by }: { readonly key: Key; readonly by: bigint },
 ): bigint {
-  const before = findForWrite(tx, keys, key);
+  const before = findHeaderForWrite(tx, keys, key);
   requireType(before, keyTypes.string);
   const value = (before === undefined ? 0n : parseInt64(stringValue(before))) + by;
   if (!isInt64(value)) throw new KeyError(incrementOverflow);
   store(tx, keys, { key, value: int64Text(value), before, expiry: "keep" });
-  changed(tx, keys, { event: "incrby", key });
+  notifyKeyChanged(tx, keys, { event: "incrby", key });
   return value;
 }
 
@@ -278,12 +281,12 @@ export function incrementFloat(
   keys: KeyContext,
   { key, by }: { readonly key: Key; readonly by: Buffer },
 ): string {
-  const before = findForWrite(tx, keys, key);
+  const before = findHeaderForWrite(tx, keys, key);
   requireType(before, keyTypes.string);
   const old = before === undefined ? zero : stringValue(before);
-  const text = sumText(parseLongDouble(old), parseLongDouble(by));
+  const text = formatLongDoubleSum(parseLongDouble(old), parseLongDouble(by));
   store(tx, keys, { key, value: Buffer.from(text, "latin1"), before, expiry: "keep" });
-  changed(tx, keys, { event: "incrbyfloat", key });
+  notifyKeyChanged(tx, keys, { event: "incrbyfloat", key });
   return text;
 }
 

@@ -15,7 +15,7 @@ import { deleteKey, expireKey, removeAllKeys, typeOfKey } from "./generic.ts";
 import { deleteFields, getField, setFields } from "./hashes.ts";
 import { headerExpiry } from "./header.ts";
 import { KeyError } from "./key-error.ts";
-import { countKeys, countTimedKeys } from "./keys.ts";
+import { countKeys, countKeysWithExpiry } from "./keys.ts";
 import type { KeyContext } from "./keys.ts";
 import { expiryPrefix, readExpiryKey } from "./rows.ts";
 import { appendString, getString, setString, setStringIf } from "./strings.ts";
@@ -132,7 +132,7 @@ function rowsOf({ shard, context }: KeysFixture): string[] {
     return header !== undefined && headerExpiry(header) === at;
   });
   return [
-    `${countKeys(shard.tip, space)} keys, ${countTimedKeys(shard.tip, space)} expire`,
+    `${countKeys(shard.tip, space)} keys, ${countKeysWithExpiry(shard.tip, space)} expire`,
     ...rows.map(([key, value]) => `${JSON.stringify(key)} ${Buffer.from(value).toString("hex")}`),
   ];
 }

@@ -6,14 +6,14 @@
  * one writes nothing, all shards agree on it, and it is moved and removed with its base.
  */
 
-export const DATABASES = 16;
+export const DATABASE_COUNT = 16;
 /** The start of the id range for the numbered databases 1 to 15 of all namespaces. */
 export const DATABASE_IDS_START = 2 ** 30;
 /**
  * The limit on base namespace ids. It keeps database ids below 2^31, which V8 stores as small
  * integers.
  */
-export const BASE_IDS_END = DATABASE_IDS_START / DATABASES;
+export const BASE_IDS_END = DATABASE_IDS_START / DATABASE_COUNT;
 
 const mark = "..db";
 const suffix = /\.\.db([1-9]|1[0-5])$/;
@@ -22,40 +22,44 @@ export function databaseOfPath(path: string): number {
   return path.includes(mark) ? Number(suffix.exec(path)?.[1] ?? 0) : 0;
 }
 
-export function basePath(path: string): string {
+export function baseNamespacePath(path: string): string {
   return path.includes(mark) ? path.replace(suffix, "") : path;
 }
 
 /** Returns the path of database number `database` in the same base namespace as `path`. */
 export function databasePath(path: string, database: number): string {
-  return database === 0 ? basePath(path) : basePath(path) + mark + database;
+  return database === 0 ? baseNamespacePath(path) : baseNamespacePath(path) + mark + database;
 }
 
 export function databaseOfId(id: number): number {
-  return id < DATABASE_IDS_START ? 0 : id % DATABASES;
+  return id < DATABASE_IDS_START ? 0 : id % DATABASE_COUNT;
 }
 
-export function baseId(id: number): number {
-  return id < DATABASE_IDS_START ? id : Math.floor((id - DATABASE_IDS_START) / DATABASES);
+export function baseNamespaceId(id: number): number {
+  return id < DATABASE_IDS_START ? id : Math.floor((id - DATABASE_IDS_START) / DATABASE_COUNT);
 }
 
 /** Returns the id of database number `database` in the same base namespace as `id`. */
 export function databaseId(id: number, database: number): number {
-  return database === 0 ? baseId(id) : DATABASE_IDS_START + baseId(id) * DATABASES + database;
+  return database === 0
+    ? baseNamespaceId(id)
+    : DATABASE_IDS_START + baseNamespaceId(id) * DATABASE_COUNT + database;
 }
 
 /** Returns `id` and, if it is a base namespace, the ids of its numbered databases. */
-export function withDatabases(id: number): number[] {
-  if (id !== baseId(id)) return [id];
-  return Array.from({ length: DATABASES }, (_, database) => databaseId(id, database));
+export function idsIncludingDatabases(id: number): number[] {
+  if (id !== baseNamespaceId(id)) return [id];
+  return Array.from({ length: DATABASE_COUNT }, (_, database) => databaseId(id, database));
 }
 
-/** Returns the ids of withDatabases() as ranges of consecutive ids, whose rows are adjacent. */
-export function idSpans(id: number): (readonly [first: number, last: number])[] {
-  if (id !== baseId(id)) return [[id, id]];
+/**
+ * Returns the ids of idsIncludingDatabases() as ranges of consecutive ids, whose rows are adjacent.
+ */
+export function namespaceIdRanges(id: number): (readonly [first: number, last: number])[] {
+  if (id !== baseNamespaceId(id)) return [[id, id]];
   return [
     [id, id],
-    [databaseId(id, 1), databaseId(id, DATABASES - 1)],
+    [databaseId(id, 1), databaseId(id, DATABASE_COUNT - 1)],
   ];
 }
 
@@ -64,6 +68,6 @@ export function pathOfId(
   id: number,
   pathOfBase: (id: number) => string | undefined,
 ): string | undefined {
-  const path = pathOfBase(baseId(id));
+  const path = pathOfBase(baseNamespaceId(id));
   return path === undefined ? undefined : databasePath(path, databaseOfId(id));
 }

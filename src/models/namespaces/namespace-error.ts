@@ -16,12 +16,12 @@ export function missingNamespace(path: string): CronosError {
   return new CronosError(code, `${reply}: ${how}`, { details: { ...details, reply } });
 }
 
-export function namespaceExists(path: string): CronosError {
+export function namespaceExistsError(path: string): CronosError {
   const details = { path, word: "NAMESPACEALREADYEXISTS" };
   return error("ALREADY_EXISTS", `Namespace already exists: ${path}`, details);
 }
 
-export function beingRemoved(path: string): CronosError {
+export function namespaceBeingRemovedError(path: string): CronosError {
   const details = { path, word: "NAMESPACEBEINGREMOVED" };
   return error("NOT_FOUND", `Namespace '${path}' is being removed`, details);
 }

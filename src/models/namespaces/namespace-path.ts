@@ -26,7 +26,7 @@ export function parsePath(path: string): readonly string[] {
     const expected = "expected ..db1 to ..db15; database 0 is the namespace itself";
     throw invalidNamespace(shown, `Namespace '${shown}' is not a numbered database: ${expected}`);
   }
-  if (names.length > DEPTH_MAX) throw tooDeep(shown);
+  if (names.length > DEPTH_MAX) throw namespaceTooDeepError(shown);
   for (const name of names) {
     const bytes = Buffer.byteLength(name);
     if (bytes > 0 && bytes <= NAME_BYTES_MAX) continue;
@@ -38,7 +38,7 @@ export function parsePath(path: string): readonly string[] {
   return names;
 }
 
-export function tooDeep(path: string): Error {
+export function namespaceTooDeepError(path: string): Error {
   return invalidNamespace(
     path,
     `Namespace '${path}' exceeds the maximum allowed depth of ${DEPTH_MAX}`,

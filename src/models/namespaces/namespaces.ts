@@ -11,31 +11,37 @@ import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { BASE_IDS_END, basePath, databaseId, databaseOfPath, withDatabases } from "./databases.ts";
 import {
-  beingRemoved,
+  BASE_IDS_END,
+  baseNamespacePath,
+  databaseId,
+  databaseOfPath,
+  idsIncludingDatabases,
+} from "./databases.ts";
+import {
+  namespaceBeingRemovedError,
   invalidNamespace,
   missingNamespace,
-  namespaceExists,
+  namespaceExistsError,
   noSuchNamespace,
 } from "./namespace-error.ts";
-import { DEPTH_MAX, parsePath, tooDeep } from "./namespace-path.ts";
+import { DEPTH_MAX, parsePath, namespaceTooDeepError } from "./namespace-path.ts";
 import {
   childKey,
   childName,
-  childrenOf,
+  childRowRange,
   decodeNamespace,
   encodeNamespace,
-  globalId,
-  globalName,
+  globalNamespaceId,
+  globalNamespaceName,
   nextIdKey,
-  TOP,
+  ROOT_PARENT_ID,
 } from "./rows.ts";
 import type { NamespaceRow } from "./rows.ts";
 
 const FIRST_ID = 1;
 
-const globalRow: NamespaceRow = { id: globalId, isRemoved: false };
+const globalRow: NamespaceRow = { id: globalNamespaceId, isRemoved: false };
 
 /** A range of row keys that includes `start` and excludes `end`. */
 export interface RowRange {
@@ -44,13 +50,13 @@ export interface RowRange {
 }
 
 /** Returns the row ranges in which one model stores a namespace's data. */
-export type RangesOf = (namespaceId: number) => readonly RowRange[];
+export type NamespaceRowRanges = (namespaceId: number) => readonly RowRange[];
 
 /**
  * Returns the id of a live namespace. Throws NOT_FOUND if it does not exist or is being removed.
  */
 export function findNamespace(view: ReadView, path: string): number {
-  const base = basePath(path);
+  const base = baseNamespacePath(path);
   const found = lookup(view, base, parsePath(base));
   if (found === undefined) throw missingNamespace(base);
   return databaseId(found.id, databaseOfPath(path));
@@ -60,20 +66,20 @@ export function findNamespace(view: ReadView, path: string): number {
 export type NamespaceState = number | "missing" | "removed";
 
 export function namespaceState(view: ReadView, path: string): NamespaceState {
-  const { row, isRemoved } = walk(view, parsePath(basePath(path)));
+  const { row, isRemoved } = walk(view, parsePath(baseNamespacePath(path)));
   if (isRemoved) return "removed";
   return row === undefined ? "missing" : databaseId(row.id, databaseOfPath(path));
 }
 
 /** Returns whether the namespace exists. Throws NOT_FOUND if it is being removed. */
 export function namespaceExistsIn(view: ReadView, path: string): boolean {
-  return lookup(view, path, parsePath(basePath(path))) !== undefined;
+  return lookup(view, path, parsePath(baseNamespacePath(path))) !== undefined;
 }
 
 /** Creates a namespace and any missing ancestors. Returns its id. */
 export function createNamespace(tx: Transaction, path: string): number {
   const names = parsePath(path);
-  if (lookup(tx, path, names) !== undefined) throw namespaceExists(path);
+  if (lookup(tx, path, names) !== undefined) throw namespaceExistsError(path);
   return ensure(tx, names);
 }
 
@@ -81,15 +87,17 @@ export function createNamespace(tx: Transaction, path: string): number {
  * Returns the names of the live children of `path`, or of the top-level namespaces, in byte order.
  */
 export function listNamespaces(view: ReadView, path?: string): string[] {
-  const { start, end } = childrenOf(path === undefined ? TOP : findNamespace(view, path));
+  const { start, end } = childRowRange(
+    path === undefined ? ROOT_PARENT_ID : findNamespace(view, path),
+  );
   const names: string[] = [];
   for (const [key, bytes] of view.range(start, end)) {
     if (!decodeNamespace(bytes).isRemoved) names.push(childName(key));
   }
   if (path === undefined) {
     // "global" has no row, so it is inserted in order.
-    const place = names.findIndex((name) => name > globalName);
-    names.splice(place < 0 ? names.length : place, 0, globalName);
+    const place = names.findIndex((name) => name > globalNamespaceName);
+    names.splice(place < 0 ? names.length : place, 0, globalNamespaceName);
   }
   return names;
 }
@@ -101,7 +109,7 @@ export function* namespacesBelow(view: ReadView, path: string): Iterable<string>
 }
 
 function* pathsBelow(view: ReadView, path: string, id: number): Iterable<string> {
-  const { start, end } = childrenOf(id);
+  const { start, end } = childRowRange(id);
   for (const [key, bytes] of view.range(start, end)) {
     const below = `${path}.${childName(key)}`;
     yield below;
@@ -110,37 +118,40 @@ function* pathsBelow(view: ReadView, path: string, id: number): Iterable<string>
 }
 
 /** Returns the ids of a namespace and all its descendants, including those being removed. */
-export function namespaceIdsFrom(view: ReadView, path: string): number[] {
-  const { row } = walk(view, parsePath(basePath(path)));
+export function subtreeNamespaceIds(view: ReadView, path: string): number[] {
+  const { row } = walk(view, parsePath(baseNamespacePath(path)));
   const ids = row === undefined ? [] : [databaseId(row.id, databaseOfPath(path))];
   for (const id of ids) {
-    const { start, end } = childrenOf(id);
+    const { start, end } = childRowRange(id);
     for (const [, bytes] of view.range(start, end)) ids.push(decodeNamespace(bytes).id);
   }
   return ids;
 }
 
 /** Yields the paths of all live namespaces, parents before their children. */
-export function* livePaths(view: ReadView, parent = { id: TOP, path: "" }): Iterable<string> {
-  if (parent.id === TOP) {
-    yield globalName;
-    yield* livePaths(view, { id: globalId, path: `${globalName}.` });
+export function* liveNamespacePaths(
+  view: ReadView,
+  parent = { id: ROOT_PARENT_ID, path: "" },
+): Iterable<string> {
+  if (parent.id === ROOT_PARENT_ID) {
+    yield globalNamespaceName;
+    yield* liveNamespacePaths(view, { id: globalNamespaceId, path: `${globalNamespaceName}.` });
   }
-  const { start, end } = childrenOf(parent.id);
+  const { start, end } = childRowRange(parent.id);
   for (const [key, bytes] of view.range(start, end)) {
     const { id, isRemoved } = decodeNamespace(bytes);
     if (isRemoved) continue;
     const path = parent.path + childName(key);
     yield path;
-    yield* livePaths(view, { id, path: `${path}.` });
+    yield* liveNamespacePaths(view, { id, path: `${path}.` });
   }
 }
 
 /** Returns the paths of all live namespaces, by their ids. */
 export function namespacePaths(view: ReadView): Map<number, string> {
-  const paths = new Map([[globalId, globalName]]);
+  const paths = new Map([[globalNamespaceId, globalNamespaceName]]);
   const add = (parentId: number, before: string): void => {
-    const { start, end } = childrenOf(parentId);
+    const { start, end } = childRowRange(parentId);
     for (const [key, bytes] of view.range(start, end)) {
       const { id, isRemoved } = decodeNamespace(bytes);
       if (isRemoved) continue;
@@ -149,8 +160,8 @@ export function namespacePaths(view: ReadView): Map<number, string> {
       add(id, `${path}.`);
     }
   };
-  add(TOP, "");
-  add(globalId, `${globalName}.`);
+  add(ROOT_PARENT_ID, "");
+  add(globalNamespaceId, `${globalNamespaceName}.`);
   return paths;
 }
 
@@ -161,12 +172,12 @@ export function moveNamespace(tx: Transaction, from: string, to: string): void {
   refuseDefault(from, "move");
   const row = lookup(tx, from, source);
   if (row === undefined) throw noSuchNamespace(from);
-  if (lookup(tx, to, target) !== undefined) throw namespaceExists(to);
+  if (lookup(tx, to, target) !== undefined) throw namespaceExistsError(to);
   if (source.every((name, at) => name === target[at])) {
     throw invalidNamespace(to, `Cannot move namespace '${from}' into itself: '${to}'`);
   }
   const isDeeper = target.length > source.length;
-  if (isDeeper && !fitsInto(tx, row.id, DEPTH_MAX - target.length)) throw tooDeep(to);
+  if (isDeeper && !fitsInto(tx, row.id, DEPTH_MAX - target.length)) throw namespaceTooDeepError(to);
   const parentId = ensure(tx, target.slice(0, -1));
   tx.delete(rowKey(tx, source));
   tx.put(childKey(parentId, target.at(-1) as string), encodeNamespace(row));
@@ -188,7 +199,7 @@ export function removeNamespace(tx: Transaction, path: string): void {
 
 export interface PurgeOptions {
   /** One function per model, which returns the row ranges to delete. */
-  readonly models: readonly RangesOf[];
+  readonly models: readonly NamespaceRowRanges[];
   /** The maximum number of namespaces to delete in one call. */
   readonly limit: number;
   /** Called for each namespace, for cleanup that goes beyond deleting row ranges. */
@@ -208,7 +219,7 @@ export function purgeNamespace(tx: Transaction, path: string, options: PurgeOpti
     throw invalidNamespace(path, `Namespace '${path}' must be logically removed before purge`);
   }
   if (purgeBelow(tx, row.id, options) === 0) return false;
-  for (const each of withDatabases(row.id)) purgeData(tx, each, options);
+  for (const each of idsIncludingDatabases(row.id)) purgeData(tx, each, options);
   tx.delete(rowKey(tx, names));
   return true;
 }
@@ -218,13 +229,13 @@ export function purgeNamespace(tx: Transaction, path: string, options: PurgeOpti
  */
 function purgeBelow(tx: Transaction, parentId: number, options: PurgeOptions): number {
   const { limit } = options;
-  const { start, end } = childrenOf(parentId);
+  const { start, end } = childRowRange(parentId);
   let left = limit;
   for (const [key, bytes] of tx.range(start, end, { limit })) {
     const { id } = decodeNamespace(bytes);
     left = purgeBelow(tx, id, { ...options, limit: left });
     if (left === 0) return 0;
-    for (const each of withDatabases(id)) purgeData(tx, each, options);
+    for (const each of idsIncludingDatabases(id)) purgeData(tx, each, options);
     tx.delete(key);
     if (--left === 0) return 0;
   }
@@ -246,7 +257,7 @@ function purgeData(tx: Transaction, id: number, { models, onPurge }: PurgeOption
 }
 
 function refuseDefault(path: string, verb: "move" | "remove" | "purge"): void {
-  if (path !== globalName) return;
+  if (path !== globalNamespaceName) return;
   throw invalidNamespace(path, `Cannot ${verb} the default namespace: '${path}'`);
 }
 
@@ -256,7 +267,7 @@ function refuseDefault(path: string, verb: "move" | "remove" | "purge"): void {
  */
 function lookup(view: ReadView, path: string, names: readonly string[]): NamespaceRow | undefined {
   const { row, isRemoved } = walk(view, names);
-  if (isRemoved) throw beingRemoved(path);
+  if (isRemoved) throw namespaceBeingRemovedError(path);
   return row;
 }
 
@@ -269,7 +280,7 @@ function walk(
   names: readonly string[],
 ): { readonly row: NamespaceRow | undefined; readonly isRemoved: boolean } {
   let row: NamespaceRow | undefined;
-  let parentId = TOP;
+  let parentId = ROOT_PARENT_ID;
   let isRemoved = false;
   for (const name of names) {
     row = child(view, parentId, name);
@@ -281,7 +292,7 @@ function walk(
 }
 
 function child(view: ReadView, parentId: number, name: string): NamespaceRow | undefined {
-  if (parentId === TOP && name === globalName) return globalRow;
+  if (parentId === ROOT_PARENT_ID && name === globalNamespaceName) return globalRow;
   const bytes = view.get(childKey(parentId, name));
   return bytes === undefined ? undefined : decodeNamespace(bytes);
 }
@@ -290,7 +301,7 @@ function child(view: ReadView, parentId: number, name: string): NamespaceRow | u
  * Creates the missing namespaces along a path. Returns the last one's id, or TOP for an empty path.
  */
 function ensure(tx: Transaction, names: readonly string[]): number {
-  let parentId = TOP;
+  let parentId = ROOT_PARENT_ID;
   for (const name of names) {
     let row = child(tx, parentId, name);
     if (row === undefined) {
@@ -326,7 +337,7 @@ export function nextNamespaceId(view: ReadView): number {
 
 /** Returns whether the namespace `id` has at most `levels` levels of descendants. */
 function fitsInto(view: ReadView, id: number, levels: number): boolean {
-  const { start, end } = childrenOf(id);
+  const { start, end } = childRowRange(id);
   for (const [, bytes] of view.range(start, end)) {
     if (levels === 0 || !fitsInto(view, decodeNamespace(bytes).id, levels - 1)) return false;
   }

@@ -12,17 +12,17 @@
 import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix, keyFromBytes, keyToBytes, keyU32, keyU8 } from "../../base/key.ts";
 
-export const childKind: Key = `N${keyU8(1)}`;
+export const childRowPrefix: Key = `N${keyU8(1)}`;
 const NAME_AT = 6;
 
 export const nextIdKey: Key = `N${keyU8(0)}`;
 
 /** The parent id of top-level namespaces. */
-export const TOP = 0xffffffff;
+export const ROOT_PARENT_ID = 0xffffffff;
 
 /** Name and id of the default namespace. */
-export const globalName = "global";
-export const globalId = 0;
+export const globalNamespaceName = "global";
+export const globalNamespaceId = 0;
 
 export interface NamespaceRow {
   readonly id: number;
@@ -30,12 +30,12 @@ export interface NamespaceRow {
 }
 
 export function childKey(parentId: number, name: string): Key {
-  return childKind + keyU32(parentId) + keyFromBytes(Buffer.from(name, "utf8"));
+  return childRowPrefix + keyU32(parentId) + keyFromBytes(Buffer.from(name, "utf8"));
 }
 
 /** Bounds of the rows of a namespace's children. */
-export function childrenOf(parentId: number): { readonly start: Key; readonly end: Key } {
-  const start = childKind + keyU32(parentId);
+export function childRowRange(parentId: number): { readonly start: Key; readonly end: Key } {
+  const start = childRowPrefix + keyU32(parentId);
   return { start, end: keyAfterPrefix(start) as Key };
 }
 

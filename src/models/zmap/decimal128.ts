@@ -6,7 +6,11 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { decimalOf, signedCoefficient } from "../../bson/decimal-arithmetic.ts";
-import { finitePattern, plainNotation, scientificNotation } from "../../bson/decimal-text.ts";
+import {
+  finiteDecimalPattern,
+  plainNotation,
+  scientificNotation,
+} from "../../bson/decimal-text.ts";
 import { EXPONENT_MIN, readDecimal, writeDecimal } from "../../bson/decimal.ts";
 import type { Decimal as AnyDecimal, FiniteDecimal } from "../../bson/decimal.ts";
 import { Decimal128 } from "../../bson/types.ts";
@@ -25,7 +29,7 @@ const EXPONENT_DIGITS_MAX = 9;
 
 /** Reads digits with an optional point and exponent. Throws INVALID_ARGUMENT. */
 export function parseDecimal(text: string): Decimal {
-  const match = text.length > TEXT_CHARACTERS_MAX ? null : finitePattern.exec(text);
+  const match = text.length > TEXT_CHARACTERS_MAX ? null : finiteDecimalPattern.exec(text);
   const [, sign, whole = "", fraction = "", power = "0"] = match ?? [];
   const digits = whole + fraction;
   if (match === null || digits === "" || power.length > EXPONENT_DIGITS_MAX + 1) {

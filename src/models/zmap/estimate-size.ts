@@ -7,7 +7,7 @@
  */
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import type { ZSpace } from "./rows.ts";
+import type { ZMapKeyspace } from "./rows.ts";
 import { scan } from "./scan.ts";
 import type { ZRange } from "./scan.ts";
 
@@ -16,12 +16,12 @@ const ENTRIES_MAX = 10_000;
 /** One in this many keys is sampled to find out which bytes occur in keys. */
 const SAMPLE_EVERY = 16;
 /** The number of bytes after the common prefix that determine a key's position in the range. */
-const PLACE_BYTES = 8;
+const POSITION_BYTES = 8;
 /** Estimates are rounded down to a multiple of this size, so a small range has size 0. */
 const STEP_BYTES = 4096;
 
 /** Estimates the bytes of the keys and values with begin <= key < end, rounded down to 4 KiB. */
-export function estimateSize(view: ReadView, space: ZSpace, range: ZRange): number {
+export function estimateSize(view: ReadView, space: ZMapKeyspace, range: ZRange): number {
   const sample: Key[] = [];
   let bytes = 0;
   let count = 0;
@@ -29,7 +29,7 @@ export function estimateSize(view: ReadView, space: ZSpace, range: ZRange): numb
     bytes += key.length + value.length;
     if (count % SAMPLE_EVERY === 0) sample.push(key);
     if (++count < ENTRIES_MAX) continue;
-    bytes *= timesAsFar(sample, key, lastKey(view, space, range) ?? key);
+    bytes *= extrapolationFactor(sample, key, lastKey(view, space, range) ?? key);
     break;
   }
   return Math.floor(bytes / STEP_BYTES) * STEP_BYTES;
@@ -39,15 +39,15 @@ export function estimateSize(view: ReadView, space: ZSpace, range: ZRange): numb
  * Returns the distance from the first key to `last`, divided by the distance from the first key to
  * `at`.
  */
-function timesAsFar(sample: readonly Key[], at: Key, last: Key): number {
+function extrapolationFactor(sample: readonly Key[], at: Key, last: Key): number {
   const first = sample[0] ?? at;
   let same = 0;
   while (same < first.length && first[same] === last[same]) same++;
-  const keys = [...sample, at, last].map((key) => key.slice(same, same + PLACE_BYTES));
+  const keys = [...sample, at, last].map((key) => key.slice(same, same + POSITION_BYTES));
   const digits = [...new Set(keys.join(""))].sort();
   const place = (key: Key): number => {
     let number = 0;
-    for (let index = same; index < same + PLACE_BYTES; index++) {
+    for (let index = same; index < same + POSITION_BYTES; index++) {
       const digit = index < key.length ? digits.indexOf(key.charAt(index)) + 1 : 0;
       number = number * (digits.length + 1) + digit;
     }
@@ -57,7 +57,7 @@ function timesAsFar(sample: readonly Key[], at: Key, last: Key): number {
   return done <= 0 ? 1 : Math.max(1, (place(last) - place(first)) / done);
 }
 
-function lastKey(view: ReadView, space: ZSpace, range: ZRange): Key | undefined {
+function lastKey(view: ReadView, space: ZMapKeyspace, range: ZRange): Key | undefined {
   for (const { key } of scan(view, space, { ...range, reverse: true })) return key;
   return undefined;
 }

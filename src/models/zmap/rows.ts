@@ -21,12 +21,12 @@ const PREFIX_BYTES = 5;
 const LENGTH_BYTES = 4;
 
 /** The row range that contains all ordered maps. */
-export const mapOperations = { start: "Z", end: "[" } as const;
+export const allMapRows = { start: "Z", end: "[" } as const;
 
 /** Returns the namespace id of an ordered map's row, or undefined for any other row. */
-export function mapOfRow(row: Key): number | undefined {
-  const isOfMap = row.startsWith(mapOperations.start) && row.length >= PREFIX_BYTES;
-  return isOfMap ? readKeyU32(row, mapOperations.start.length) : undefined;
+export function namespaceIdOfMapRow(row: Key): number | undefined {
+  const isOfMap = row.startsWith(allMapRows.start) && row.length >= PREFIX_BYTES;
+  return isOfMap ? readKeyU32(row, allMapRows.start.length) : undefined;
 }
 
 /** An entry of a map. */
@@ -36,7 +36,7 @@ export interface ZEntry {
 }
 
 /** Builds the row keys of one namespace's ordered map. */
-export class ZSpace {
+export class ZMapKeyspace {
   readonly namespaceId: number;
   readonly start: Key;
   readonly end: Key;
@@ -49,7 +49,7 @@ export class ZSpace {
 
   /** Returns the row key for a map key. */
   row(key: Key): Key {
-    if (!isLong(key)) return joinKey(this.start, key);
+    if (!isLongKey(key)) return joinKey(this.start, key);
     return this.start + key.slice(0, SHORT_KEY_BYTES_MAX) + sha256(key);
   }
 
@@ -60,12 +60,12 @@ export class ZSpace {
 
   /** Returns the exclusive upper bound of the rows that can hold a key less than `key`. */
   until(key: Key): Key {
-    if (!isLong(key)) return this.start + key;
+    if (!isLongKey(key)) return this.start + key;
     return keyAfterPrefix(this.from(key)) as Key;
   }
 }
 
-export function isLong(key: Key): boolean {
+export function isLongKey(key: Key): boolean {
   return key.length > SHORT_KEY_BYTES_MAX;
 }
 
@@ -77,13 +77,13 @@ export function isLongRow(row: Key): boolean {
 /**
  * Returns the row key without its hash, which identifies a group of long keys with the same prefix.
  */
-export function groupOf(row: Key): Key {
+export function longKeyGroupOf(row: Key): Key {
   return row.slice(0, PREFIX_BYTES + SHORT_KEY_BYTES_MAX);
 }
 
 /** Encodes a value for its row. For a long key, the full key is stored in front of the value. */
-export function rowValue(key: Key, value: Uint8Array): Uint8Array {
-  if (!isLong(key)) return value;
+export function encodeRowValue(key: Key, value: Uint8Array): Uint8Array {
+  if (!isLongKey(key)) return value;
   const bytes = Buffer.allocUnsafe(LENGTH_BYTES + key.length + value.length);
   bytes.writeUInt32LE(key.length, 0);
   bytes.write(key, LENGTH_BYTES, "latin1");
@@ -92,8 +92,8 @@ export function rowValue(key: Key, value: Uint8Array): Uint8Array {
 }
 
 /** Extracts the value from the row of `key`. */
-export function valueOf(key: Key, bytes: Uint8Array): Uint8Array {
-  return isLong(key) ? bytes.subarray(LENGTH_BYTES + key.length) : bytes;
+export function decodeRowValue(key: Key, bytes: Uint8Array): Uint8Array {
+  return isLongKey(key) ? bytes.subarray(LENGTH_BYTES + key.length) : bytes;
 }
 
 /** Decodes a row into its full key and its value. */

@@ -7,7 +7,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { RowStore } from "../../../test/support/row-store.ts";
 import type { Key } from "../../base/key.ts";
-import { SHORT_KEY_BYTES_MAX, ZSpace } from "./rows.ts";
+import { SHORT_KEY_BYTES_MAX, ZMapKeyspace } from "./rows.ts";
 import { keySelectors, selectKey } from "./scan.ts";
 import type { KeySelector, ZRange } from "./scan.ts";
 import { zdel, zdelRange, zget, zgetRange, zset } from "./zmap.ts";
@@ -53,7 +53,7 @@ const aRead: fc.Arbitrary<RangeRead> = fc.record({
 });
 
 test("zmap: writes and reads agree with a sorted list", () => {
-  const space = new ZSpace(7);
+  const space = new ZMapKeyspace(7);
   fc.assert(
     fc.property(
       fc.array(aWrite, { maxLength: 30 }),
@@ -62,7 +62,7 @@ test("zmap: writes and reads agree with a sorted list", () => {
       (writes, reads, probe) => {
         const store = new RowStore();
         const model = new Map<Key, string>();
-        for (const id of [6, 8]) set(store, new ZSpace(id), { key: "a", value: "another" });
+        for (const id of [6, 8]) set(store, new ZMapKeyspace(id), { key: "a", value: "another" });
         for (const write of writes) apply(store, space, { write, model });
         const entries = [...model].sort(([a], [b]) => (a < b ? -1 : 1));
         for (const read of reads) {
@@ -82,13 +82,17 @@ test("zmap: writes and reads agree with a sorted list", () => {
   );
 });
 
-function set(store: RowStore, space: ZSpace, { key, value }: { key: Key; value: string }): void {
+function set(
+  store: RowStore,
+  space: ZMapKeyspace,
+  { key, value }: { key: Key; value: string },
+): void {
   store.run((tx) => zset(tx, space, { key, value: Buffer.from(value) }));
 }
 
 function apply(
   store: RowStore,
-  space: ZSpace,
+  space: ZMapKeyspace,
   { write, model }: { readonly write: Write; readonly model: Map<Key, string> },
 ): void {
   if (write.kind === "set") {

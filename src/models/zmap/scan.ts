@@ -6,8 +6,8 @@
  */
 import type { Key } from "../../base/key.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { groupOf, isLongRow, readEntry } from "./rows.ts";
-import type { ZEntry, ZSpace } from "./rows.ts";
+import { longKeyGroupOf, isLongRow, readEntry } from "./rows.ts";
+import type { ZEntry, ZMapKeyspace } from "./rows.ts";
 
 /** The keys with begin <= key < end. An undefined bound leaves that side open. */
 export interface ZRange {
@@ -28,7 +28,7 @@ export type KeySelector = (typeof keySelectors)[number];
 /** Lazily yields the entries of a range, in ascending or descending key order. */
 export function* scan(
   view: ReadView,
-  space: ZSpace,
+  space: ZMapKeyspace,
   options: ZRange & { readonly reverse?: boolean },
 ): Iterable<ZEntry> {
   const { begin = "", end, reverse = false } = options;
@@ -38,7 +38,7 @@ export function* scan(
   let groupKey: Key | undefined;
   for (const [row, bytes] of view.range(space.from(begin), until, { reverse })) {
     const long = isLongRow(row);
-    if (groupKey !== undefined && (!long || groupOf(row) !== groupKey)) {
+    if (groupKey !== undefined && (!long || longKeyGroupOf(row) !== groupKey)) {
       yield* sorted(group, reverse);
       group = [];
       groupKey = undefined;
@@ -47,7 +47,7 @@ export function* scan(
     // The rows of long keys can hold keys just outside of the range.
     if (entry.key < begin || (end !== undefined && entry.key >= end)) continue;
     if (long) {
-      groupKey = groupOf(row);
+      groupKey = longKeyGroupOf(row);
       group.push(entry);
     } else {
       yield entry;
@@ -64,13 +64,17 @@ export interface SelectedKey {
 }
 
 /** Resolves a selector to a key. Returns undefined if no key matches. */
-export function selectKey(view: ReadView, space: ZSpace, selected: SelectedKey): Key | undefined {
-  for (const { key } of scan(view, space, selectedFrom(selected))) return key;
+export function selectKey(
+  view: ReadView,
+  space: ZMapKeyspace,
+  selected: SelectedKey,
+): Key | undefined {
+  for (const { key } of scan(view, space, scanRangeForSelector(selected))) return key;
   return undefined;
 }
 
 /** Returns the range and direction of a scan whose first result is the selected key. */
-export function selectedFrom({
+export function scanRangeForSelector({
   key,
   selector,
   within = {},
@@ -105,7 +109,7 @@ export interface SelectedRange extends ZRange {
  */
 export function selectRange(
   view: ReadView,
-  space: ZSpace,
+  space: ZMapKeyspace,
   range: SelectedRange,
 ): ZRange | undefined {
   const { beginSelector = "first_greater_or_equal", endSelector = "first_greater_than" } = range;
@@ -122,7 +126,7 @@ export function selectRange(
 }
 
 /** Converts a selector to a range bound. Only the last_… selectors need to read the map. */
-function boundOf(view: ReadView, space: ZSpace, selected: SelectedKey): Key | undefined {
+function boundOf(view: ReadView, space: ZMapKeyspace, selected: SelectedKey): Key | undefined {
   if (selected.selector === "first_greater_or_equal") return selected.key;
   if (selected.selector === "first_greater_than") return `${selected.key}\0`;
   return selectKey(view, space, selected);

@@ -2,15 +2,15 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { RowStore } from "../../../test/support/row-store.ts";
 import { estimateSize } from "./estimate-size.ts";
-import { mutation } from "./mutations.ts";
-import { SHORT_KEY_BYTES_MAX, ZSpace } from "./rows.ts";
+import { createMutation } from "./mutations.ts";
+import { SHORT_KEY_BYTES_MAX, ZMapKeyspace } from "./rows.ts";
 import { KEY_BYTES_MAX, VALUE_BYTES_MAX, zchange, zget, zset } from "./zmap.ts";
 
 test("zchange() changes values under short and long keys", () => {
   const store = new RowStore();
-  const space = new ZSpace(1);
+  const space = new ZMapKeyspace(1);
   for (const key of ["k", "k".repeat(SHORT_KEY_BYTES_MAX + 1)]) {
-    const add = mutation("ADD", Buffer.from([2]));
+    const add = createMutation("ADD", Buffer.from([2]));
     store.run((tx) => zchange(tx, space, { key, change: add }));
     store.run((tx) => zchange(tx, space, { key, change: add }));
     assert.deepEqual(zget(store, space, key), Buffer.from([4]));
@@ -21,7 +21,7 @@ test("zchange() changes values under short and long keys", () => {
 
 test("zset() refuses keys and values that are too large, naming the bound", () => {
   const store = new RowStore();
-  const space = new ZSpace(1);
+  const space = new ZMapKeyspace(1);
   const key = "k".repeat(KEY_BYTES_MAX + 1);
   assert.throws(() => store.run((tx) => zset(tx, space, { key, value: Buffer.alloc(0) })), {
     code: "TOO_LARGE",
@@ -34,7 +34,7 @@ test("zset() refuses keys and values that are too large, naming the bound", () =
 
 test("estimateSize() returns 0 for a small range and is close for a large one", () => {
   const store = new RowStore();
-  const space = new ZSpace(1);
+  const space = new ZMapKeyspace(1);
   store.run((tx) => zset(tx, space, { key: "a", value: Buffer.from("1") }));
   assert.equal(estimateSize(store, space, {}), 0);
   store.run((tx) => {

@@ -7,8 +7,8 @@ import type { Key } from "../../base/key.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { MergeFunction, Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
-import { isLong, readEntry, rowValue, valueOf } from "./rows.ts";
-import type { ZEntry, ZSpace } from "./rows.ts";
+import { isLongKey, readEntry, encodeRowValue, decodeRowValue } from "./rows.ts";
+import type { ZEntry, ZMapKeyspace } from "./rows.ts";
 import { scan, selectRange } from "./scan.ts";
 import type { SelectedRange, ZRange } from "./scan.ts";
 
@@ -19,35 +19,35 @@ export const VALUE_BYTES_MAX = 16 * 1024 * 1024;
 /** Default limit of a range read. */
 export const LIMIT_DEFAULT = 100;
 
-export function zget(view: ReadView, space: ZSpace, key: Key): Uint8Array | undefined {
+export function zget(view: ReadView, space: ZMapKeyspace, key: Key): Uint8Array | undefined {
   const bytes = view.get(space.row(key));
-  return bytes === undefined ? undefined : valueOf(key, bytes);
+  return bytes === undefined ? undefined : decodeRowValue(key, bytes);
 }
 
 /** Stores a copy of the value. Throws TOO_LARGE. */
 export function zset(
   tx: Transaction,
-  space: ZSpace,
+  space: ZMapKeyspace,
   { key, value }: { readonly key: Key; readonly value: Uint8Array },
 ): void {
   checkKey(key);
   checkValue(value);
-  tx.put(space.row(key), rowValue(key, value));
+  tx.put(space.row(key), encodeRowValue(key, value));
 }
 
-export function zdel(tx: Transaction, space: ZSpace, key: Key): void {
+export function zdel(tx: Transaction, space: ZMapKeyspace, key: Key): void {
   tx.delete(space.row(key));
 }
 
 /** Deletes begin <= key < end. */
-export function zdelRange(tx: Transaction, space: ZSpace, { begin = "", end }: ZRange): void {
+export function zdelRange(tx: Transaction, space: ZMapKeyspace, { begin = "", end }: ZRange): void {
   if (end !== undefined && begin >= end) return;
   let from = space.from(begin);
   let until = end === undefined ? space.end : space.until(end);
   // Long keys that share a long bound's prefix may be on either side of it, so check them
   // individually.
-  if (isLong(begin)) from = deleteEdge(tx, space, { edge: begin, begin, end }).after;
-  if (end !== undefined && isLong(end)) {
+  if (isLongKey(begin)) from = deleteEdge(tx, space, { edge: begin, begin, end }).after;
+  if (end !== undefined && isLongKey(end)) {
     until = deleteEdge(tx, space, { edge: end, begin, end }).before;
   }
   if (from < until) tx.deleteRange(from, until);
@@ -66,18 +66,18 @@ export interface ZChange {
  */
 export function zchange(
   tx: Transaction,
-  space: ZSpace,
+  space: ZMapKeyspace,
   { key, change, heldBytes = 0 }: ZChange,
 ): void {
   checkKey(key);
   const merge: MergeFunction = (bytes, stamp) => {
-    const before = bytes === undefined ? undefined : valueOf(key, bytes);
+    const before = bytes === undefined ? undefined : decodeRowValue(key, bytes);
     const after = change(before, stamp);
     if (after === undefined) return undefined;
     // Reuse an unchanged row, to avoid copying a long key again.
     if (after === before) return bytes;
     checkValue(after);
-    return rowValue(key, after);
+    return encodeRowValue(key, after);
   };
   tx.modify(space.row(key), merge, heldBytes);
 }
@@ -88,7 +88,7 @@ export function zchange(
  */
 export function zupdate(
   tx: Transaction,
-  space: ZSpace,
+  space: ZMapKeyspace,
   update: {
     readonly key: Key;
     readonly change: (before: Uint8Array | undefined) => Uint8Array;
@@ -104,7 +104,7 @@ export interface RangeRead extends SelectedRange {
 }
 
 /** Entries of a range, both ends included unless selectors say otherwise. */
-export function zgetRange(view: ReadView, space: ZSpace, read: RangeRead): ZEntry[] {
+export function zgetRange(view: ReadView, space: ZMapKeyspace, read: RangeRead): ZEntry[] {
   const { limit = LIMIT_DEFAULT, reverse = false } = read;
   const range = selectRange(view, space, read);
   const entries: ZEntry[] = [];
@@ -122,7 +122,7 @@ export function zgetRange(view: ReadView, space: ZSpace, read: RangeRead): ZEntr
  */
 function deleteEdge(
   tx: Transaction,
-  space: ZSpace,
+  space: ZMapKeyspace,
   { edge, begin, end }: { readonly edge: Key; readonly begin: Key; readonly end: Key | undefined },
 ): { readonly before: Key; readonly after: Key } {
   const before = space.from(edge);

@@ -5,7 +5,7 @@
 import { Heap } from "../../base/heap.ts";
 import { compareKeys } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { orderedKeyOf } from "../../bson/ordered-key.ts";
+import { orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { findElement } from "../../bson/read.ts";
 import { pausing } from "../pauses.ts";
 import { isTurnAfter } from "../pipeline/stage.ts";
@@ -69,5 +69,5 @@ export function* mergeParts(
 
 function idOf(document: Buffer): Key {
   const id = findElement(document, 0, idName);
-  return id === undefined || id.end - id.at > ID_BYTES_MAX ? "" : orderedKeyOf(id);
+  return id === undefined || id.end - id.at > ID_BYTES_MAX ? "" : orderedKeyOfRaw(id);
 }

@@ -2,10 +2,15 @@
  * Implements shard keys: the fields whose hash assigns each document of a divided collection to a
  * slot.
  */
-import { crc16OfLatin1, SLOTS } from "../../base/crc16.ts";
+import { crc16OfLatin1, SLOT_COUNT } from "../../base/crc16.ts";
 import type { Key } from "../../base/key.ts";
 import { areEqual } from "../../bson/compare.ts";
-import { missingKey, orderedKey, orderedKeyOf, typeClasses } from "../../bson/ordered-key.ts";
+import {
+  missingValueKey,
+  orderedKey,
+  orderedKeyOfRaw,
+  typeClasses,
+} from "../../bson/ordered-key.ts";
 import { findElement } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
@@ -88,7 +93,7 @@ export class ShardKey {
 
 /** Stored documents depend on this function: it must never change. */
 function slotOfKey(key: Key): number {
-  return crc16OfLatin1(key) % SLOTS;
+  return crc16OfLatin1(key) % SLOT_COUNT;
 }
 
 function keyAt(document: Buffer, names: readonly Buffer[]): Key {
@@ -100,11 +105,11 @@ function keyAt(document: Buffer, names: readonly Buffer[]): Key {
       const path = names.slice(0, depth + 1).join(".");
       throw mqlError("BadValue", `Field ${path} is an array: a shard key must be a single value`);
     }
-    if (depth === names.length - 1) return orderedKeyOf(found);
+    if (depth === names.length - 1) return orderedKeyOfRaw(found);
     if (found.type !== bsonTypes.document) break;
     ({ at } = found);
   }
-  return missingKey;
+  return missingValueKey;
 }
 
 /**

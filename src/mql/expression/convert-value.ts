@@ -1,6 +1,6 @@
 /** Converts values to other types, for $convert and its shorthands such as $toInt. */
 import { isInt64 } from "../../base/bigints.ts";
-import { toDecimal, toDouble, toWhole } from "../../bson/arithmetic.ts";
+import { toDecimal, toDouble, toExactBigInt } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { parseDecimal } from "../../bson/decimal-text.ts";
 import { readDecimal, writeDecimal } from "../../bson/decimal.ts";
@@ -9,13 +9,13 @@ import {
   BsonDate,
   bsonTypes,
   Decimal128,
-  doubleOf,
+  toBsonDouble,
   isInt32,
   isNumeric,
   nameOfType,
   ObjectId,
   typeName,
-  typeOf,
+  bsonTypeOf,
 } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
@@ -73,7 +73,7 @@ function toDate(value: BsonValue): BsonDate {
   if (value instanceof BsonDate) return value;
   const time = timeOf(value);
   if (time !== undefined) return new BsonDate(time);
-  if (!isNumeric(value) || typeOf(value) === bsonTypes.int32) {
+  if (!isNumeric(value) || bsonTypeOf(value) === bsonTypes.int32) {
     return unsupported(value, bsonTypes.date);
   }
   return new BsonDate(Number(cutWhole(value, (whole) => Number.isSafeInteger(Number(whole)))));
@@ -115,7 +115,7 @@ function numberAs(value: BsonNumber, type: number): BsonNumber {
   const double = toDouble(value);
   const isOverflow = value instanceof Decimal128 && !Number.isFinite(double) && isFinite(value);
   if (isOverflow) throw conversionFailure("Conversion would overflow target type", "");
-  return doubleOf(double);
+  return toBsonDouble(double);
 }
 
 function isFinite(value: Decimal128): boolean {
@@ -131,7 +131,7 @@ function cutWhole(value: BsonNumber, fits: (whole: bigint) => boolean): bigint {
   if (!Number.isFinite(double)) {
     throw conversionFailure("Attempt to convert infinity value to integer type", "");
   }
-  const whole = toWhole(value) ?? cutDecimal(value, double);
+  const whole = toExactBigInt(value) ?? cutDecimal(value, double);
   if (fits(whole)) return whole;
   throw conversionFailure("Conversion would overflow target type", "");
 }
@@ -168,6 +168,6 @@ function numberIn(text: string, type: number): BsonNumber {
   if (decimal === undefined) throw conversionFailure(what, ": Did not consume whole string.");
   if (type === bsonTypes.decimal128) return decimal;
   const double = isFinite(decimal) ? Number(text) : toDouble(decimal);
-  if (Number.isFinite(double) || !/\d/.test(text)) return doubleOf(double);
+  if (Number.isFinite(double) || !/\d/.test(text)) return toBsonDouble(double);
   throw conversionFailure(what, ": Out of range");
 }

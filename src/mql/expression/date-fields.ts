@@ -1,8 +1,8 @@
 /** The parts of a date as they are read from a text, or given to $dateFromParts. */
 import {
   DAY_MS,
-  daysOf,
-  daysOfIsoWeek,
+  dateToEpochDays,
+  isoWeekToEpochDays,
   HOUR_MS,
   MINUTE_MS,
   SECOND_MS,
@@ -35,9 +35,9 @@ export function localOfFields(fields: DateFields): number {
 function daysOfFields(fields: DateFields): number {
   const { isoWeekYear, isoWeek = 1, isoDayOfWeek = 1 } = fields;
   if (isoWeekYear !== undefined) {
-    return daysOfIsoWeek({ year: isoWeekYear, week: isoWeek }) + isoDayOfWeek - 1;
+    return isoWeekToEpochDays({ year: isoWeekYear, week: isoWeek }) + isoDayOfWeek - 1;
   }
   const { year = 1970, month = 1, day = 1, dayOfYear } = fields;
-  if (dayOfYear !== undefined) return daysOf({ year, month: 1, day: dayOfYear });
-  return daysOf({ year, month, day });
+  if (dayOfYear !== undefined) return dateToEpochDays({ year, month: 1, day: dayOfYear });
+  return dateToEpochDays({ year, month, day });
 }

@@ -1,9 +1,9 @@
 /** Formats dates with the format strings of $dateToString, such as "%Y-%m-%d %H:%M". */
 import {
   DAY_MS,
-  dayOf,
+  epochDaysToDate,
   dayOfYear,
-  daysAt,
+  localTimeToEpochDays,
   HOUR_MS,
   isoWeekOf,
   MINUTE_MS,
@@ -43,19 +43,19 @@ const specifiers: Readonly<Record<string, (moment: Moment) => string>> = {
   "%": () => "%",
   b: ({ days }) => monthName(days).slice(0, 3),
   B: ({ days }) => monthName(days),
-  d: ({ days }) => padded(dayOf(days).day, 2),
+  d: ({ days }) => padded(epochDaysToDate(days).day, 2),
   G: ({ days }) => yearText(isoWeekOf(days).year),
   H: ({ local }) => padded(Math.floor(modulo(local, DAY_MS) / HOUR_MS), 2),
   j: ({ days }) => padded(dayOfYear(days), 3),
   L: ({ local }) => padded(modulo(local, SECOND_MS), 3),
-  m: ({ days }) => padded(dayOf(days).month, 2),
+  m: ({ days }) => padded(epochDaysToDate(days).month, 2),
   M: ({ local }) => padded(Math.floor(modulo(local, HOUR_MS) / MINUTE_MS), 2),
   S: ({ local }) => padded(Math.floor(modulo(local, MINUTE_MS) / SECOND_MS), 2),
   u: ({ days }) => String(weekdayOf(days) || 7),
   U: ({ days }) => padded(weekOfYear(days), 2),
   V: ({ days }) => padded(isoWeekOf(days).week, 2),
   w: ({ days }) => String(weekdayOf(days) + 1),
-  Y: ({ days }) => yearText(dayOf(days).year),
+  Y: ({ days }) => yearText(epochDaysToDate(days).year),
   z: ({ offset }) => {
     const minutes = Math.trunc(Math.abs(offset) / MINUTE_MS);
     const text = padded(Math.floor(minutes / 60), 2) + padded(minutes % 60, 2);
@@ -65,7 +65,7 @@ const specifiers: Readonly<Record<string, (moment: Moment) => string>> = {
 };
 
 function monthName(days: number): string {
-  return monthNames[dayOf(days).month - 1] as string;
+  return monthNames[epochDaysToDate(days).month - 1] as string;
 }
 
 function padded(value: number, length: number): string {
@@ -94,7 +94,7 @@ export function formatTime(time: number, format: string, zone: TimeZone): string
   checkFormat(format, (specifier) => Object.hasOwn(specifiers, specifier));
   const offset = zone.offsetAt(time);
   const local = time + offset;
-  const moment = { local, days: daysAt(local), offset };
+  const moment = { local, days: localTimeToEpochDays(local), offset };
   return format.replaceAll(/%([\s\S])/g, (_, specifier: string) => {
     return (specifiers[specifier] as (moment: Moment) => string)(moment);
   });

@@ -4,17 +4,17 @@
  */
 import {
   DAY_MS,
-  dayOf,
-  daysAt,
+  epochDaysToDate,
+  localTimeToEpochDays,
   daysInMonth,
-  daysOf,
+  dateToEpochDays,
   HOUR_MS,
   MINUTE_MS,
   modulo,
   SECOND_MS,
   weekdayOf,
 } from "../../base/calendar.ts";
-import { timeOfLocal } from "../../base/time-zone.ts";
+import { localTimeToInstant } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import type { TimeUnit } from "./date-arguments.ts";
 
@@ -41,16 +41,16 @@ export function addUnits(
   const local = time + zone.offsetAt(time);
   const months = monthsPerUnit[unit];
   if (months === undefined) {
-    return timeOfLocal(zone, local + amount * (unit === "week" ? 7 : 1) * DAY_MS);
+    return localTimeToInstant(zone, local + amount * (unit === "week" ? 7 : 1) * DAY_MS);
   }
-  const days = daysAt(local);
-  const { year, month, day } = dayOf(days);
+  const days = localTimeToEpochDays(local);
+  const { year, month, day } = epochDaysToDate(days);
   const total = year * 12 + month - 1 + amount * months;
   const newYear = Math.floor(total / 12);
   const newMonth = modulo(total, 12) + 1;
   const newDay = Math.min(day, daysInMonth(newYear, newMonth));
-  const moved = daysOf({ year: newYear, month: newMonth, day: newDay });
-  return timeOfLocal(zone, local + (moved - days) * DAY_MS);
+  const moved = dateToEpochDays({ year: newYear, month: newMonth, day: newDay });
+  return localTimeToInstant(zone, local + (moved - days) * DAY_MS);
 }
 
 interface UnitOfPlace {
@@ -82,11 +82,11 @@ export function countUnits(
  * differences are meaningful.
  */
 function numberOfUnit(local: number, { unit, startOfWeek }: Omit<UnitOfPlace, "zone">): number {
-  const days = daysAt(local);
+  const days = localTimeToEpochDays(local);
   if (unit === "day") return days;
   // 1970-01-01 was a Thursday.
   if (unit === "week") return Math.floor((days + 4 - startOfWeek) / 7);
-  const { year, month } = dayOf(days);
+  const { year, month } = epochDaysToDate(days);
   return Math.floor((year * 12 + month - 1) / (monthsPerUnit[unit] as number));
 }
 
@@ -100,22 +100,25 @@ export function truncateTime(time: number, place: UnitOfPlace & { binSize: numbe
   const { unit, zone, startOfWeek, binSize } = place;
   const offset = zone.offsetAt(time);
   const local = time + offset;
-  const reference = daysOf({ year: REFERENCE_YEAR, month: 1, day: 1 });
+  const reference = dateToEpochDays({ year: REFERENCE_YEAR, month: 1, day: 1 });
   const length = lengths[unit];
   if (length !== undefined) {
     return local - modulo(local - reference * DAY_MS, length * binSize) - offset;
   }
   const months = monthsPerUnit[unit];
-  const days = daysAt(local);
+  const days = localTimeToEpochDays(local);
   if (months !== undefined) {
-    const { year, month } = dayOf(days);
+    const { year, month } = epochDaysToDate(days);
     const passed = (year - REFERENCE_YEAR) * 12 + month - 1;
     const kept = passed - modulo(passed, months * binSize);
-    return timeOfLocal(zone, daysOf({ year: REFERENCE_YEAR, month: kept + 1, day: 1 }) * DAY_MS);
+    return localTimeToInstant(
+      zone,
+      dateToEpochDays({ year: REFERENCE_YEAR, month: kept + 1, day: 1 }) * DAY_MS,
+    );
   }
   if (unit === "day") {
-    return timeOfLocal(zone, (days - modulo(days - reference, binSize)) * DAY_MS);
+    return localTimeToInstant(zone, (days - modulo(days - reference, binSize)) * DAY_MS);
   }
   const firstWeek = reference + modulo(startOfWeek - weekdayOf(reference), 7);
-  return timeOfLocal(zone, (days - modulo(days - firstWeek, 7 * binSize)) * DAY_MS);
+  return localTimeToInstant(zone, (days - modulo(days - firstWeek, 7 * binSize)) * DAY_MS);
 }

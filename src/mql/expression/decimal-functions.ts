@@ -6,7 +6,7 @@
 import {
   decimalNaN,
   decimalOf,
-  fullDecimal,
+  padToFullPrecision,
   infiniteDecimal,
 } from "../../bson/decimal-arithmetic.ts";
 import type { Decimal, FiniteDecimal } from "../../bson/decimal.ts";
@@ -139,7 +139,7 @@ const PRODUCTS_MAX = 100n;
 
 /** Returns base^power, padded to all 34 digits even if the result is exact. */
 export function powerOfDecimal(base: FiniteDecimal, power: FiniteDecimal): Decimal {
-  return fullDecimal(anyPower(base, power));
+  return padToFullPrecision(anyPower(base, power));
 }
 
 function anyPower(base: FiniteDecimal, power: FiniteDecimal): Decimal {

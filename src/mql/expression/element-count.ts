@@ -1,6 +1,6 @@
 /** Validates the parameter `n` of operators such as $firstN and $topN. */
 import { isInt64 } from "../../base/bigints.ts";
-import { toWhole } from "../../bson/arithmetic.ts";
+import { toExactBigInt } from "../../bson/arithmetic.ts";
 import { isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
@@ -19,7 +19,7 @@ export function countOf(value: Value): number {
     const text = "Value for 'n' must be of integral type, but found";
     throw mqlError(5787902, `${text} ${showValue(value)}`);
   }
-  const count = toWhole(value);
+  const count = toExactBigInt(value);
   if (count === undefined || !isInt64(count)) {
     const text = "Value for 'n' must be of integral type, but found";
     throw mqlError(5787903, `${text} ${showValue(value)}`);

@@ -3,7 +3,7 @@
  * of the values in its documents. In an encoded document, only the requested value is decoded.
  */
 import { countWork } from "../../base/work-meter.ts";
-import { Elements, findElement, readValue } from "../../bson/read.ts";
+import { ElementCursor, findElement, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
@@ -37,7 +37,7 @@ export class FieldReader {
     if (!Buffer.isBuffer(document) || document.length > LARGE_BYTES) return undefined;
     const found = findElement(document, 0, this.#keys[0] as Buffer);
     if (found?.type !== bsonTypes.array) return undefined;
-    const elements = new Elements(document, found.at);
+    const elements = new ElementCursor(document, found.at);
     let length = 0;
     while (elements.next()) length++;
     countWork(length);
@@ -74,7 +74,7 @@ export class FieldReader {
 
   #inRawArray({ bytes, at }: RawValue, depth: number): BsonArray {
     const values: BsonValue[] = [];
-    const elements = new Elements(bytes, at);
+    const elements = new ElementCursor(bytes, at);
     while (elements.next()) {
       countWork(2);
       if (elements.type !== bsonTypes.document) continue;
@@ -93,7 +93,7 @@ export class FieldReader {
     if (depth === this.#names.length - 1) return yield* readInSteps(found);
     if (found.type === bsonTypes.document) return yield* this.#inLarge(bytes, found.at, depth + 1);
     const values: BsonValue[] = [];
-    const elements = new Elements(bytes, found.at);
+    const elements = new ElementCursor(bytes, found.at);
     while (elements.next()) {
       if (isTurnDue()) yield undefined;
       if (elements.type !== bsonTypes.document) continue;

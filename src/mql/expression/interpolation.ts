@@ -6,7 +6,7 @@ import { add, divide, multiply, subtract } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { compareValues } from "../../bson/compare.ts";
 import type { Decimal128 } from "../../bson/types.ts";
-import { doubleOf } from "../../bson/types.ts";
+import { toBsonDouble } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { isTurnDue } from "../pauses.ts";
 import type { Steps } from "../steps.ts";
@@ -59,6 +59,6 @@ export function movingAverage(
   weight: number | Decimal128,
 ): BsonNumber {
   if (average === undefined) return value;
-  const own = typeof weight === "number" ? doubleOf(weight) : weight;
+  const own = typeof weight === "number" ? toBsonDouble(weight) : weight;
   return add(multiply(value, own), multiply(average, subtract(1, own)));
 }

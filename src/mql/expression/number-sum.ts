@@ -3,9 +3,9 @@
  * 0.2 + 0.3 is 0.6. The result has the widest type that was added.
  */
 import { isInt64 } from "../../base/bigints.ts";
-import { add, isInteger, shortestInt, toDouble } from "../../bson/arithmetic.ts";
+import { add, isInteger, narrowestInteger, toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
-import { Decimal128, doubleOf } from "../../bson/types.ts";
+import { Decimal128, toBsonDouble } from "../../bson/types.ts";
 
 export class NumberSum {
   #count = 0;
@@ -61,11 +61,11 @@ export class NumberSum {
     const whole = this.#large + BigInt(this.#small);
     const decimal = this.#decimal;
     if (decimal !== undefined) {
-      const sum = add(decimal, isInt64(whole) ? whole : doubleOf(Number(whole)));
-      return this.#hasDouble ? add(sum, doubleOf(this.#doubles(0n))) : sum;
+      const sum = add(decimal, isInt64(whole) ? whole : toBsonDouble(Number(whole)));
+      return this.#hasDouble ? add(sum, toBsonDouble(this.#doubles(0n))) : sum;
     }
-    if (this.#hasDouble || !isInt64(whole)) return doubleOf(this.#doubles(whole));
-    return this.#hasLong ? whole : shortestInt(whole);
+    if (this.#hasDouble || !isInt64(whole)) return toBsonDouble(this.#doubles(whole));
+    return this.#hasLong ? whole : narrowestInteger(whole);
   }
 
   #doubles(whole: bigint): number {

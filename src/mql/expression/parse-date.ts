@@ -3,7 +3,7 @@
  * and "July 4th, 2017 11am", or with a format string like those of $dateToString.
  */
 import { daysInMonth, MINUTE_MS } from "../../base/calendar.ts";
-import { timeOfLocal, utc } from "../../base/time-zone.ts";
+import { localTimeToInstant, utc } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { mqlError } from "../mql-error.ts";
 import { checkFormat, monthNames } from "./date-format.ts";
@@ -38,7 +38,7 @@ export function parseDate(text: string, { format, zone }: ParseDateOptions = {})
   const { fields, offset } = parsed;
   checkExists(text, fields);
   const local = localOfFields(fields);
-  if (offset === undefined) return timeOfLocal(zone ?? utc, local);
+  if (offset === undefined) return localTimeToInstant(zone ?? utc, local);
   if (zone === undefined) return local - offset;
   const message = "you cannot pass in a date/time string with GMT offset together with a timezone";
   throw mqlError("ConversionFailure", `${message} argument`);

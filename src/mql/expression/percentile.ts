@@ -1,6 +1,6 @@
 /** Parses the argument of $median and $percentile, and implements their accumulator. */
 import { toDouble } from "../../bson/arithmetic.ts";
-import { doubleOf, isArray, isDocument, isNumeric, typeName } from "../../bson/types.ts";
+import { toBsonDouble, isArray, isDocument, isNumeric, typeName } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
@@ -94,11 +94,11 @@ export class Percentile implements ValueAccumulator {
     const { count } = numbers;
     if (count === 0) return null;
     if (!this.#rule.isContinuous) {
-      return doubleOf(numbers.at(Math.max(0, Math.ceil(count * wanted) - 1)));
+      return toBsonDouble(numbers.at(Math.max(0, Math.ceil(count * wanted) - 1)));
     }
     const place = wanted * (count - 1);
     const below = numbers.at(Math.floor(place));
     const above = numbers.at(Math.ceil(place));
-    return doubleOf(below === above ? below : below + (above - below) * (place % 1));
+    return toBsonDouble(below === above ? below : below + (above - below) * (place % 1));
   }
 }

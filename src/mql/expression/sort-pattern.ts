@@ -4,7 +4,7 @@
  */
 import { isArray, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { toWhole } from "../../bson/arithmetic.ts";
+import { toExactBigInt } from "../../bson/arithmetic.ts";
 import type { Collation } from "../collation.ts";
 import { orderOf } from "../compare-large.ts";
 import type { Order } from "../compare-large.ts";
@@ -53,7 +53,7 @@ export function sortPattern(pattern: BsonValue, collation?: Collation): CompareE
 type Pair = readonly [BsonValue, BsonValue];
 
 function directionOf(value: BsonValue): number {
-  const direction = isNumeric(value) ? toWhole(value) : undefined;
+  const direction = isNumeric(value) ? toExactBigInt(value) : undefined;
   if (direction === 1n || direction === -1n) return Number(direction);
   throw mqlError("BadValue", "The $sort element value must be either 1 or -1");
 }

@@ -1,7 +1,7 @@
 /** Parses the `timezone` argument of date operators, which is an IANA name or a UTC offset. */
 import { HOUR_MS, MINUTE_MS } from "../../base/calendar.ts";
 import { memoize } from "../../base/maps.ts";
-import { fixedZone, namedZone, utc } from "../../base/time-zone.ts";
+import { fixedOffsetZone, findTimeZone, utc } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { mqlError } from "../mql-error.ts";
 import { showValue } from "../show-value.ts";
@@ -11,7 +11,7 @@ const ZONES_MAX = 2000;
 
 /** Returns the time zone for a name or offset. Throws if it is unknown. */
 export const timeZoneOf = memoize(ZONES_MAX, (name): TimeZone => {
-  const zone = zoneOfOffset(name) ?? namedZone(name);
+  const zone = zoneOfOffset(name) ?? findTimeZone(name);
   if (zone === undefined) {
     throw mqlError(40485, `unrecognized time zone identifier: ${showValue(name)}`);
   }
@@ -25,5 +25,5 @@ function zoneOfOffset(name: string): TimeZone | undefined {
   if (match === null) return undefined;
   const [, sign, hours, minutes = 0] = match;
   const offset = (sign === "-" ? -1 : 1) * (Number(hours) * HOUR_MS + Number(minutes) * MINUTE_MS);
-  return fixedZone(offset);
+  return fixedOffsetZone(offset);
 }

@@ -5,7 +5,7 @@
 import { countWork } from "../../base/work-meter.ts";
 import { divide, toDouble } from "../../bson/arithmetic.ts";
 import { compareValues } from "../../bson/compare.ts";
-import { doubleOf, isDocument, isNumeric } from "../../bson/types.ts";
+import { toBsonDouble, isDocument, isNumeric } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import type { Collation } from "../collation.ts";
 import { compareInSteps } from "../compare-large.ts";
@@ -276,7 +276,7 @@ class Deviation implements ValueAccumulator {
 
   result(): Value {
     const count = this.#count - this.#missing;
-    return count <= 0 ? null : doubleOf(Math.sqrt(this.#squares / count));
+    return count <= 0 ? null : toBsonDouble(Math.sqrt(this.#squares / count));
   }
 }
 

@@ -1,5 +1,5 @@
 /** Compiles the $setWindowFields functions that are not accumulators. */
-import { toDouble, toWhole } from "../../bson/arithmetic.ts";
+import { toDouble, toExactBigInt } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { BsonDate, Decimal128, isDocument, isNumeric, typeName } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -91,7 +91,7 @@ function compileShift(argument: BsonValue, context: QueryContext, name: string):
   const given = windowParameters(name, argument, ["by", "output", "default"]);
   const output = compileExpression(required(given, name, "output"), context);
   const by = required(given, name, "by");
-  const distance = isNumeric(by) ? toWhole(by) : undefined;
+  const distance = isNumeric(by) ? toExactBigInt(by) : undefined;
   if (distance === undefined) {
     throw mqlError(
       "FailedToParse",
@@ -152,7 +152,7 @@ function weightOf(given: ReadonlyMap<string, BsonValue>): number | Decimal128 {
     const text = "'alpha' must be between 0 and 1 (exclusive), found";
     throw mqlError("FailedToParse", `${text} alpha: ${showValue(alpha)}`);
   }
-  const whole = isNumeric(count) ? toWhole(count) : undefined;
+  const whole = isNumeric(count) ? toExactBigInt(count) : undefined;
   if (whole !== undefined && whole > 0n) return 2 / (Number(whole) + 1);
   const text = "'N' field must be an integer greater than zero, but found N";
   throw mqlError("FailedToParse", `${text}: ${showValue(count)}`);

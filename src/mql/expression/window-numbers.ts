@@ -3,7 +3,7 @@ import { DAY_MS, HOUR_MS, MINUTE_MS, SECOND_MS } from "../../base/calendar.ts";
 import { countWork } from "../../base/work-meter.ts";
 import { add, divide, multiply, subtract, toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
-import { BsonDate, doubleOf, isArray, isNumeric, typeName } from "../../bson/types.ts";
+import { BsonDate, toBsonDouble, isArray, isNumeric, typeName } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import { isTurnDue } from "../pauses.ts";
@@ -298,6 +298,6 @@ class Covariance implements Content {
 
   result(missing: 0 | 1): BsonValue {
     const count = this.#count - missing;
-    return count <= 0 ? null : doubleOf(this.#sum / count);
+    return count <= 0 ? null : toBsonDouble(this.#sum / count);
   }
 }

@@ -4,8 +4,12 @@
  * until the huge result is encoded.
  */
 import { countWork } from "../../base/work-meter.ts";
-import { isNested } from "../../bson/compare.ts";
-import { BYTES_MAX, sizeOf, ValueMeter } from "../../bson/value-size.ts";
+import { isDocumentOrArray } from "../../bson/compare.ts";
+import {
+  INTERMEDIATE_VALUE_BYTES_MAX,
+  estimateBsonSize,
+  BsonSizeCache,
+} from "../../bson/value-size.ts";
 import { isArray } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
@@ -22,8 +26,11 @@ const COPIES_PER_ROUND = 64;
  * nulls.
  */
 const ELEMENTS_MAX = 5_000_000;
-/** An array of scalars may be larger than BYTES_MAX: its elements are cheap to walk through. */
-const FLAT_BYTES_MAX = 4 * BYTES_MAX;
+/**
+ * An array of scalars may be larger than INTERMEDIATE_VALUE_BYTES_MAX: its elements are cheap to
+ * walk through.
+ */
+const FLAT_BYTES_MAX = 4 * INTERMEDIATE_VALUE_BYTES_MAX;
 /**
  * The estimated memory use of an array element. For a nested value, the estimate is NESTED_BYTES
  * plus NESTED_FACTOR times its BSON size.
@@ -82,7 +89,7 @@ export function checkElements(count: number, name: string): void {
 
 /** Throws if a string of this length would not fit in a document. */
 export function checkText(length: number, name: string): void {
-  if (length > BYTES_MAX) throw tooLarge(name);
+  if (length > INTERMEDIATE_VALUE_BYTES_MAX) throw tooLarge(name);
 }
 
 /**
@@ -90,7 +97,12 @@ export function checkText(length: number, name: string): void {
  * once must call this.
  */
 export function limited<T extends BsonValue | undefined>(value: T, name: string): T {
-  if (value !== undefined && !isFlat(value) && sizeOf(value) > BYTES_MAX) throw tooLarge(name);
+  if (
+    value !== undefined &&
+    !isFlat(value) &&
+    estimateBsonSize(value) > INTERMEDIATE_VALUE_BYTES_MAX
+  )
+    throw tooLarge(name);
   return value;
 }
 
@@ -100,7 +112,7 @@ export function limited<T extends BsonValue | undefined>(value: T, name: string)
  */
 export class LimitedSteps {
   readonly #name: string;
-  readonly #meter = new ValueMeter();
+  readonly #meter = new BsonSizeCache();
 
   constructor(name: string) {
     this.#name = name;
@@ -108,7 +120,7 @@ export class LimitedSteps {
 
   check(value: BsonValue | undefined): void {
     if (value === undefined || isFlat(value)) return;
-    if (this.#meter.sizeOf(value) > BYTES_MAX) throw tooLarge(this.#name);
+    if (this.#meter.sizeOf(value) > INTERMEDIATE_VALUE_BYTES_MAX) throw tooLarge(this.#name);
   }
 }
 
@@ -126,26 +138,26 @@ export class LimitedArray {
   push(value: BsonValue): void {
     this.values.push(value);
     if (typeof value === "number") return keepBytes(SLOT_BYTES);
-    const hasParts = isNested(value);
-    const bytes = sizeOf(value);
+    const hasParts = isDocumentOrArray(value);
+    const bytes = estimateBsonSize(value);
     keepBytes(hasParts ? NESTED_BYTES + NESTED_FACTOR * bytes : SLOT_BYTES + bytes);
-    if (hasParts) this.#bytesMax = BYTES_MAX;
+    if (hasParts) this.#bytesMax = INTERMEDIATE_VALUE_BYTES_MAX;
     this.#bytes += bytes;
     if (this.#bytes > this.#bytesMax) throw tooLarge(this.#name);
   }
 }
 
 function isFlat(value: BsonValue): boolean {
-  if (!isNested(value)) return true;
+  if (!isDocumentOrArray(value)) return true;
   countWork((isArray(value) ? value.length : value.size) >> 1);
   const parts = isArray(value) ? value : [...value.values()];
   for (let at = 0; at < parts.length; at++) {
-    if (typeof parts[at] === "object" && isNested(parts[at])) return false;
+    if (typeof parts[at] === "object" && isDocumentOrArray(parts[at])) return false;
   }
   return true;
 }
 
 function tooLarge(name: string): Error {
-  const text = `Result of ${name} is larger than ${BYTES_MAX} bytes, or nested too deep`;
+  const text = `Result of ${name} is larger than ${INTERMEDIATE_VALUE_BYTES_MAX} bytes, or nested too deep`;
   return mqlError("BSONObjectTooLarge", text);
 }

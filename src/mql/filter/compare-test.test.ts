@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { compareValues } from "../../bson/compare.ts";
 import { parseDecimal } from "../../bson/decimal-text.ts";
-import { BsonDate, BsonSymbol, doubleOf, maxKey, minKey, ObjectId } from "../../bson/types.ts";
+import { BsonDate, BsonSymbol, toBsonDouble, maxKey, minKey, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeValue } from "../../bson/write.ts";
 import { compareTest } from "./compare-test.ts";
@@ -20,7 +20,7 @@ const operators = Object.keys(holds) as readonly CompareOperator[];
 
 /** The values to compare with each other, grouped by type class. */
 const classes: readonly (readonly BsonValue[])[] = [
-  [1, 2n, doubleOf(2), 2.5, 2n ** 53n + 1n, 2 ** 53, parseDecimal("0.1") ?? 0, 0.1, -0, 0],
+  [1, 2n, toBsonDouble(2), 2.5, 2n ** 53n + 1n, 2 ** 53, parseDecimal("0.1") ?? 0, 0.1, -0, 0],
   ["", "a", "ab", "B", "\uffee", "\u{1f600}", new BsonSymbol("a")],
   [new BsonDate(-1), new BsonDate(1.7e12)],
   [new ObjectId("0".repeat(24)), new ObjectId(`${"0".repeat(23)}1`)],

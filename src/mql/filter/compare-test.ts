@@ -5,7 +5,7 @@
  */
 import { compareRaw } from "../../bson/compare-raw.ts";
 import { compareValues } from "../../bson/compare.ts";
-import type { CompareText } from "../../bson/compare.ts";
+import type { StringComparator } from "../../bson/compare.ts";
 import { decimalToDouble } from "../../bson/decimal.ts";
 import { classOfType, typeClasses } from "../../bson/ordered-key.ts";
 import { endOfValue, int32At, int64NumberAt, readValue } from "../../bson/read.ts";
@@ -17,7 +17,7 @@ import {
   Double,
   isNumeric,
   ObjectId,
-  typeOf,
+  bsonTypeOf,
 } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { PIECE_LENGTH } from "../collation-pieces.ts";
@@ -43,12 +43,12 @@ export interface Comparison {
   readonly operator: CompareOperator;
   readonly value: BsonValue;
   /** The collation's string comparison. If omitted, strings are compared by their bytes. */
-  readonly compareText?: CompareText | undefined;
+  readonly compareText?: StringComparator | undefined;
 }
 
 export function compareTest(comparison: Comparison): ValueTest {
   const { operator, value, compareText } = comparison;
-  const type = typeOf(value);
+  const type = bsonTypeOf(value);
   if (type === bsonTypes.null) return nullTest(operator);
   if (type === bsonTypes.minKey || type === bsonTypes.maxKey) return keyTest(operator, type);
   if (isNumeric(value)) {
@@ -161,7 +161,7 @@ function textTest(operator: CompareOperator, text: string): ValueTest {
 function collatedTest(
   operator: CompareOperator,
   text: string,
-  compareText: CompareText,
+  compareText: StringComparator,
 ): ValueTest {
   const accepts = accepting[operator];
   // The string is decoded inside the generator, so that decoding is not repeated after each pause.
@@ -201,7 +201,7 @@ function objectIdTest(operator: CompareOperator, { hex }: ObjectId): ValueTest {
  */
 function otherTest({ operator, value, compareText }: Comparison): ValueTest {
   const accepts = accepting[operator];
-  const wanted = classOfType(typeOf(value));
+  const wanted = classOfType(bsonTypeOf(value));
   return (bytes, type, at) => {
     if (type === MISSING || classOfType(type) !== wanted) return false;
     const raw = { bytes, type, at, end: endOfValue(bytes, type, at) };

@@ -6,14 +6,14 @@ import { areEqual, compareValues } from "../../bson/compare.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import { classOfType } from "../../bson/ordered-key.ts";
 import {
-  doubleOf,
+  toBsonDouble,
   isArray,
   isDocument,
   isNumeric,
   maxKey,
   minKey,
   typeName,
-  typeOf,
+  bsonTypeOf,
 } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
@@ -54,7 +54,7 @@ function isOrdered(value: Value, wanted: BsonValue, holds: (order: number) => bo
       : holds(compareValues(value, wanted));
   }
   if (value === undefined) return wanted === null && holds(0);
-  if (classOfType(typeOf(value)) !== classOfType(typeOf(wanted))) return false;
+  if (classOfType(bsonTypeOf(value)) !== classOfType(bsonTypeOf(wanted))) return false;
   const isNaN = [value, wanted].filter(Number.isNaN).length;
   return isNaN === 1 ? false : holds(compareValues(value, wanted));
 }
@@ -128,7 +128,7 @@ function isMatch(
   return [...endsOf(document, path, own === undefined)].some((value) => holds(value, argument));
 }
 
-const numbers: readonly BsonValue[] = [0, 1, 2, 5, -1, 1.5, 2n, doubleOf(2), Number.NaN];
+const numbers: readonly BsonValue[] = [0, 1, 2, 5, -1, 1.5, 2n, toBsonDouble(2), Number.NaN];
 const others: readonly BsonValue[] = [null, "a", "b", "", true, false, minKey, maxKey];
 const scalars = fc.constantFrom<BsonValue>(...numbers, ...others);
 const names = fc.constantFrom("a", "b", "0", "1");

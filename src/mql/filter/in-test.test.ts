@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { areEqual } from "../../bson/compare.ts";
 import { parseDecimal } from "../../bson/decimal-text.ts";
-import { BsonSymbol, doubleOf, minKey, ObjectId } from "../../bson/types.ts";
+import { BsonSymbol, toBsonDouble, minKey, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeValue } from "../../bson/write.ts";
 import { makeCollation } from "../make-collation.ts";
 import { inTest } from "./in-test.ts";
 import { MISSING } from "./value-test.ts";
 
-const numbers: readonly BsonValue[] = [1, 2n, doubleOf(1), 1.5, Number.NaN, 0.1, 2 ** 53];
+const numbers: readonly BsonValue[] = [1, 2n, toBsonDouble(1), 1.5, Number.NaN, 0.1, 2 ** 53];
 const largeNumbers: readonly BsonValue[] = [2n ** 53n, 2n ** 53n + 1n, parseDecimal("0.1") ?? 0];
 const others: readonly BsonValue[] = ["", "a", "é", new BsonSymbol("a"), null, true, minKey, [1]];
 const ids = ["ab".repeat(12), "cd".repeat(12)].map((hex) => new ObjectId(hex));

@@ -3,11 +3,11 @@
  * against three.
  */
 import { partitionPoint } from "../../base/partition-point.ts";
-import { countBytes, countWork } from "../../base/work-meter.ts";
-import { isNested, textOf } from "../../bson/compare.ts";
-import { orderedKey, orderedKeyOf } from "../../bson/ordered-key.ts";
+import { countWorkForBytes, countWork } from "../../base/work-meter.ts";
+import { isDocumentOrArray, stringOrSymbolText } from "../../bson/compare.ts";
+import { orderedKey, orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { endOfValue, int32At, int64NumberAt } from "../../bson/read.ts";
-import { bsonTypes, isNumeric, ObjectId, typeOf } from "../../bson/types.ts";
+import { bsonTypes, isNumeric, ObjectId, bsonTypeOf } from "../../bson/types.ts";
 import type { BsonArray, BsonValue } from "../../bson/types.ts";
 import { PIECE_LENGTH } from "../collation-pieces.ts";
 import type { Collation } from "../collation.ts";
@@ -31,7 +31,7 @@ const VALUE_WORK = 4;
 export function inTest(values: BsonArray, collation?: Collation): ValueTest {
   const numbers = lazyInSteps(() => numbersOf(values));
   const sortedTexts = lazyInSteps(() => sortedBy(values.filter(isText), collation));
-  const sortedNested = lazyInSteps(() => sortedBy(values.filter(isNested), collation));
+  const sortedNested = lazyInSteps(() => sortedBy(values.filter(isDocumentOrArray), collation));
   const texts = lazyInSteps(() => {
     return collation ? collatedTest(values, sortedTexts, collation) : textsTest(values);
   });
@@ -65,7 +65,7 @@ function* setOf<T>(values: BsonArray, keyOf: (value: BsonValue) => T | undefined
   for (let at = 0; at < values.length; at++) {
     const key = keyOf(values[at] as BsonValue);
     if (key !== undefined) keys.add(key);
-    if (typeof key === "string") countBytes(key.length);
+    if (typeof key === "string") countWorkForBytes(key.length);
     countWork(VALUE_WORK);
     if (isTurnDue()) yield undefined;
   }
@@ -83,14 +83,14 @@ function numbersOf(values: BsonArray): Working<ReadonlySet<number>> {
 }
 
 function isText(value: BsonValue): boolean {
-  return isString(typeOf(value));
+  return isString(bsonTypeOf(value));
 }
 
 function* textsTest(values: BsonArray): Working<ValueTest> {
   if (!values.some(isText)) return () => false;
   // The keys have one character per UTF-8 byte, which is faster than decoding the stored strings.
   const texts = yield* setOf(values, (value) => {
-    return isText(value) ? bytesOfText(textOf(value)) : undefined;
+    return isText(value) ? bytesOfText(stringOrSymbolText(value)) : undefined;
   });
   return (bytes, _type, at) => {
     return texts.has(bytes.toString("latin1", at + 4, at + 3 + int32At(bytes, at)));
@@ -109,8 +109,8 @@ function* collatedTest(
   const { compareText } = collation;
   const wanted = values.filter(isText);
   if (wanted.length === 0) return () => false;
-  const hasLong = wanted.some((each) => textOf(each).length > PIECE_LENGTH);
-  const fold = (each: BsonValue): string => collation.foldText(textOf(each));
+  const hasLong = wanted.some((each) => stringOrSymbolText(each).length > PIECE_LENGTH);
+  const fold = (each: BsonValue): string => collation.foldText(stringOrSymbolText(each));
   const folded = hasLong ? undefined : yield* setOf(wanted, fold);
   return (bytes, _type, at) => {
     const isShort = int32At(bytes, at) <= PIECE_LENGTH;
@@ -119,7 +119,7 @@ function* collatedTest(
     // after each pause.
     const list = sorted();
     const text = textAt(bytes, at);
-    return hasEqual(list, (each) => compareText(text, textOf(each)));
+    return hasEqual(list, (each) => compareText(text, stringOrSymbolText(each)));
   };
 }
 
@@ -135,7 +135,7 @@ function* othersTest(values: BsonArray, sorted: Sorted, collation?: Collation): 
   let hasAllKeys = collation === undefined;
   const keys = yield* setOf(values, (value) => {
     if (value === null || isText(value) || value instanceof ObjectId) return undefined;
-    if (!isNested(value)) return orderedKey(value);
+    if (!isDocumentOrArray(value)) return orderedKey(value);
     hasNested = true;
     hasAllKeys &&= !isLargeValue(value);
     return hasAllKeys ? orderedKey(value) : undefined;
@@ -144,7 +144,7 @@ function* othersTest(values: BsonArray, sorted: Sorted, collation?: Collation): 
   return (bytes, type, at) => {
     const raw = { bytes, type, at, end: endOfValue(bytes, type, at) };
     const isScalar = type !== bsonTypes.document && type !== bsonTypes.array;
-    if (isScalar || (hasAllKeys && !isLargeRaw(raw))) return keys.has(orderedKeyOf(raw));
+    if (isScalar || (hasAllKeys && !isLargeRaw(raw))) return keys.has(orderedKeyOfRaw(raw));
     // A key needs the whole value, while a comparison ends at the first difference.
     return hasEqual(sorted(), comparerOf(raw, compareText));
   };

@@ -1,19 +1,19 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Binary, bsonTypes, doubleOf } from "../../bson/types.ts";
+import { Binary, bsonTypes, toBsonDouble } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mongoCodeOf } from "../mql-error.ts";
 import { bitPositions, typeNumbers, wholeArgument } from "./parse-arguments.ts";
 
 test("typeNumbers() takes names, numbers and arrays of them", () => {
   assert.deepEqual([...typeNumbers("a", "string")], [bsonTypes.string]);
-  assert.deepEqual([...typeNumbers("a", [2n, "date", doubleOf(-1)])], [2, 9, bsonTypes.minKey]);
+  assert.deepEqual([...typeNumbers("a", [2n, "date", toBsonDouble(-1)])], [2, 9, bsonTypes.minKey]);
   assert.equal(typeNumbers("a", "number").size, 4);
 });
 
 test("bitPositions() takes masks and positions", () => {
   assert.deepEqual(bitPositions("a", "$bitsAllSet", 10), [1, 3]);
-  assert.deepEqual(bitPositions("a", "$bitsAllSet", [1, doubleOf(3), 200]), [1, 3, 200]);
+  assert.deepEqual(bitPositions("a", "$bitsAllSet", [1, toBsonDouble(3), 200]), [1, 3, 200]);
   assert.deepEqual(bitPositions("a", "$bitsAllSet", new Binary(0, Buffer.from([1, 2]))), [0, 9]);
 });
 

@@ -1,6 +1,13 @@
 /** Parses the arguments of filter operators: types, integers and bit positions. */
 import { isNaNNumber } from "../../bson/arithmetic.ts";
-import { Binary, bsonTypes, isArray, isNumeric, nameOfType, typeNamed } from "../../bson/types.ts";
+import {
+  Binary,
+  bsonTypes,
+  isArray,
+  isNumeric,
+  nameOfType,
+  bsonTypeByName,
+} from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { mqlError } from "../mql-error.ts";
 import type { MongoCodeName } from "../mql-error.ts";
@@ -22,7 +29,7 @@ export function typeNumbers(path: string, value: BsonValue): ReadonlySet<number>
 
 function typesOf(value: BsonValue): readonly number[] {
   if (typeof value === "string") {
-    const type = typeNamed(value);
+    const type = bsonTypeByName(value);
     if (type !== undefined) return [type];
     if (value === "number") return numberTypes;
     throw refuse("$type", "BadValue", `Unknown type name alias: ${value}`);

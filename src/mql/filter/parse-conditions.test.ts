@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
-import { BsonRegex, doubleOf, minKey } from "../../bson/types.ts";
+import { BsonRegex, toBsonDouble, minKey } from "../../bson/types.ts";
 import { mongoCodeOf } from "../mql-error.ts";
 import { isTrue } from "./parse-conditions.ts";
 import { parseFilter } from "./parse-filter.ts";
@@ -30,7 +30,8 @@ test("operators that negate are parsed as the opposite of others", () => {
 });
 
 test("isTrue() is false for zeros, false, null and missing values", () => {
-  for (const value of [0, 0n, doubleOf(0), -0, false, null, undefined]) assert.ok(!isTrue(value));
+  for (const value of [0, 0n, toBsonDouble(0), -0, false, null, undefined])
+    assert.ok(!isTrue(value));
   for (const value of [1, Number.NaN, "", [], minKey, new Map()]) assert.ok(isTrue(value));
 });
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseDecimal } from "../../bson/decimal-text.ts";
-import { Binary, bsonTypes, doubleOf } from "../../bson/types.ts";
+import { Binary, bsonTypes, toBsonDouble } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeValue } from "../../bson/write.ts";
 import { bitsTest, modTest, sizeTest, typeTest } from "./property-tests.ts";
@@ -16,7 +16,7 @@ function holds(condition: ValueTest, value: BsonValue): boolean {
 test("modTest() truncates fractions and keeps the sign", () => {
   const isRest = (rest: bigint) => modTest({ by: 4n, rest });
   const decimal = parseDecimal("6.7") ?? 0;
-  for (const value of [2, 6n, 2.9, doubleOf(10), decimal]) assert.ok(holds(isRest(2n), value));
+  for (const value of [2, 6n, 2.9, toBsonDouble(10), decimal]) assert.ok(holds(isRest(2n), value));
   assert.ok(holds(isRest(-2n), -6));
   assert.ok(holds(modTest({ by: 2n ** 62n, rest: 1n }), 2n ** 62n + 1n));
   for (const value of [-6, "2", Number.NaN, 1e300]) assert.ok(!holds(isRest(2n), value));

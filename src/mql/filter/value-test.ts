@@ -8,7 +8,7 @@
  */
 import { compareRaw } from "../../bson/compare-raw.ts";
 import { compareValues } from "../../bson/compare.ts";
-import type { CompareText } from "../../bson/compare.ts";
+import type { StringComparator } from "../../bson/compare.ts";
 import { endOfValue, int32At, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -35,7 +35,10 @@ export function valueAt(bytes: Buffer, type: number, at: number): BsonValue | un
  * Returns a function that compares a stored value with other values. A small stored value is
  * decoded once, and a large one is compared in its encoded form.
  */
-export function comparerOf(raw: RawValue, compareText?: CompareText): (other: BsonValue) => number {
+export function comparerOf(
+  raw: RawValue,
+  compareText?: StringComparator,
+): (other: BsonValue) => number {
   if (isLargeRaw(raw)) return (other) => compareRaw(raw, other, compareText);
   const value = readValue(raw);
   return (other) => compareValues(value, other, compareText);

@@ -2,12 +2,12 @@
  * Parses the dotted paths in stage arguments, and reads and sets values at those paths. They do not
  * traverse arrays, unlike the paths of expressions, $project and $addFields.
  */
-import { countBytes } from "../../base/work-meter.ts";
+import { countWorkForBytes } from "../../base/work-meter.ts";
 import { findElement, readValue } from "../../bson/read.ts";
-import type { Elements } from "../../bson/read.ts";
+import type { ElementCursor } from "../../bson/read.ts";
 import { bsonTypes, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { written } from "../../bson/write.ts";
+import { buildBsonDocument } from "../../bson/write.ts";
 import type { BsonWriter } from "../../bson/write.ts";
 import { bytesOf, hasValues, valuesOf } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
@@ -58,8 +58,8 @@ function valueInBytes(bytes: Buffer, path: FieldPath): BsonValue | undefined {
 }
 
 /** Finds the element at a path in an encoded document, without decoding it. */
-export function elementAtPath(bytes: Buffer, path: FieldPath): Elements | undefined {
-  let found: Elements | undefined;
+export function elementAtPath(bytes: Buffer, path: FieldPath): ElementCursor | undefined {
+  let found: ElementCursor | undefined;
   for (const name of path) {
     if (found !== undefined && found.type !== bsonTypes.document) return undefined;
     found = findElement(bytes, found?.at ?? 0, Buffer.from(name, "utf8"));
@@ -108,7 +108,7 @@ export function withDocumentsAt(
   let arrayBytes = 5;
   for (const [at, { length }] of values.entries()) arrayBytes += 2 + String(at).length + length;
   const result = Buffer.allocUnsafe(document.length - (to - from) + 2 + key.length + arrayBytes);
-  countBytes(result.length);
+  countWorkForBytes(result.length);
   document.copy(result, 0, 0, from);
   result.writeInt32LE(result.length, 0);
   result[from] = bsonTypes.array;
@@ -165,7 +165,7 @@ export function withField(bytes: Buffer, name: string, value: BsonValue | undefi
 function replaced(bytes: Buffer, name: string, write: (writer: BsonWriter) => void): Buffer {
   const found = findElement(bytes, 0, Buffer.from(name, "utf8"));
   const last = bytes.length - 1;
-  return written((writer) => {
+  return buildBsonDocument((writer) => {
     writer.elements(bytes, 4, found === undefined ? last : found.nameAt - 1);
     write(writer);
     if (found !== undefined) writer.elements(bytes, found.end, last);

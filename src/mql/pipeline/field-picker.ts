@@ -2,7 +2,7 @@
  * Copies selected top-level fields of an encoded document. This is the fast path for the most
  * common $project.
  */
-import { Elements } from "../../bson/read.ts";
+import { ElementCursor } from "../../bson/read.ts";
 
 /** With more names than this, a linear search is slower than a set lookup. */
 export const PICKED_FIELDS_MAX = 12;
@@ -12,7 +12,7 @@ export function fieldPicker(names: Iterable<string>): (bytes: Buffer) => Buffer 
   /** The start and end offsets of the fields found in the current document. */
   const ranges: number[] = new Array(2 * keys.length).fill(0);
   return (bytes) => {
-    const elements = new Elements(bytes);
+    const elements = new ElementCursor(bytes);
     let found = 0;
     let size = 5;
     while (found < keys.length && elements.next()) {

@@ -1,7 +1,7 @@
 /** Locates several top-level fields of a document in one pass, without decoding them. */
 import { endOfValue, int32At, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
-import { bsonTypes, doubleOf } from "../../bson/types.ts";
+import { bsonTypes, toBsonDouble } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { hasValues } from "../mql-document.ts";
 import type { MqlDocument } from "../mql-document.ts";
@@ -93,7 +93,7 @@ export class FieldSlots {
     const bytes = this.#bytes;
     const at = this.#starts[slot] as number;
     if (type === bsonTypes.int32) return int32At(bytes, at);
-    if (type === bsonTypes.double) return doubleOf(bytes.readDoubleLE(at));
+    if (type === bsonTypes.double) return toBsonDouble(bytes.readDoubleLE(at));
     return readValue({ bytes, type, at, end: this.#ends[slot] as number });
   }
 }

@@ -3,9 +3,9 @@
  * costs no more than one query per document. Without an index, the collection is scanned only once
  * per batch.
  */
-import { pushTo } from "../../base/maps.ts";
+import { pushToMapList } from "../../base/maps.ts";
 import { countWork } from "../../base/work-meter.ts";
-import { orderedKeyOf } from "../../bson/ordered-key.ts";
+import { orderedKeyOfRaw } from "../../bson/ordered-key.ts";
 import { findElement } from "../../bson/read.ts";
 import { bsonTypes, isArray } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -186,7 +186,7 @@ class Sought {
         const key = keys?.[each] ?? groupKey(value, context.collation);
         const places = this.#byKey.get(key);
         if (places === undefined) this.#values.push(value);
-        if (places?.at(-1) !== at) pushTo(this.#byKey, key, at);
+        if (places?.at(-1) !== at) pushToMapList(this.#byKey, key, at);
       }
     } else {
       this.#tests.push({ at, filter: filterOf(joinFilter(this.#path, own), context) });
@@ -227,7 +227,7 @@ class Sought {
     const raw = findElement(found, 0, this.#name);
     if (raw === undefined) return this.#withNulls(found, nowhere);
     if (raw.type === bsonTypes.array || isLargeRaw(raw)) return undefined;
-    return this.#withNulls(found, this.#byKey.get(orderedKeyOf(raw)) ?? nowhere);
+    return this.#withNulls(found, this.#byKey.get(orderedKeyOfRaw(raw)) ?? nowhere);
   }
 
   /** Adds the local documents without a join value, if the foreign document matches null. */

@@ -1,6 +1,6 @@
 /** Keys that are the same for all values that are equal, under the collation if there is one. */
 import { countWork } from "../../base/work-meter.ts";
-import { fieldKey, missingKey, nestedKey, orderedKey } from "../../bson/ordered-key.ts";
+import { fieldKey, missingValueKey, nestedKey, orderedKey } from "../../bson/ordered-key.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { checkMarks } from "../collation-limits.ts";
@@ -19,7 +19,7 @@ const PART_WORK = 6;
 
 /** A missing value has the key of null. */
 export function groupKey(value: BsonValue | undefined, collation?: Collation): string {
-  if (value === undefined) return missingKey;
+  if (value === undefined) return missingValueKey;
   return orderedKey(collation === undefined ? value : folded(value, collation));
 }
 

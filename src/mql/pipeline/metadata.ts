@@ -7,8 +7,8 @@
  */
 import { toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
-import { isNested } from "../../bson/compare.ts";
-import { doubleOf, isArray, isDocument } from "../../bson/types.ts";
+import { isDocumentOrArray } from "../../bson/compare.ts";
+import { toBsonDouble, isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { compileFilter } from "../filter/compile-filter.ts";
 import type { Filter } from "../filter/filter.ts";
@@ -101,7 +101,7 @@ export function metadataOf(specs: readonly StageSpec[], query: QueryContext): Me
         begin();
         for (const document of documents) {
           const score = document && filter.textScore?.(bytesOf(document));
-          if (score !== undefined) values.set("meta.textScore", doubleOf(score));
+          if (score !== undefined) values.set("meta.textScore", toBsonDouble(score));
           yield document;
         }
       },
@@ -130,7 +130,7 @@ function checkUses(specs: readonly StageSpec[], given: readonly string[]): void 
 
 /** Returns the names of all $meta references in a value. */
 function usesOf(value: BsonValue): readonly string[] {
-  if (isArray(value)) return value.filter(isNested).flatMap(usesOf);
+  if (isArray(value)) return value.filter(isDocumentOrArray).flatMap(usesOf);
   if (!isDocument(value)) return [];
   const own = value.get("$meta");
   return typeof own === "string" ? [own] : [...value.values()].flatMap(usesOf);

@@ -12,10 +12,10 @@
  */
 import { getOrCreate } from "../../base/maps.ts";
 import { countWork } from "../../base/work-meter.ts";
-import { Elements, readValue } from "../../bson/read.ts";
+import { ElementCursor, readValue } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { written } from "../../bson/write.ts";
+import { buildBsonDocument } from "../../bson/write.ts";
 import type { Expression, Variables } from "../expression/expression.ts";
 import {
   changedElements,
@@ -97,7 +97,7 @@ export function projector(
 /** Decodes only the named fields. */
 function fieldsNamed(bytes: Buffer, names: ReadonlySet<string>): BsonDocument {
   const fields = new Map<string, BsonValue>();
-  const elements = new Elements(bytes);
+  const elements = new ElementCursor(bytes);
   while (fields.size < names.size && elements.next()) {
     const { name } = elements;
     if (names.has(name)) fields.set(name, readLarge(elements));
@@ -175,8 +175,8 @@ class Application {
     const { listed, children } = node;
     const keepsOthers = this.#kind === "exclusion";
     const count = listed.size + children.size;
-    const elements = new Elements(bytes);
-    return written((writer) => {
+    const elements = new ElementCursor(bytes);
+    return buildBsonDocument((writer) => {
       let found = 0;
       while (elements.next()) {
         if (found === count) {
@@ -209,8 +209,8 @@ class Application {
     }
     // With large values, the result stays decoded, so that it can later be encoded with pauses.
     if (isLarge) return withFields(interruptibleValues(bytes), values);
-    const elements = new Elements(bytes);
-    return written((writer) => {
+    const elements = new ElementCursor(bytes);
+    return buildBsonDocument((writer) => {
       let copied = 4;
       while (values.size > 0 && elements.next()) {
         const { name, nameAt, end } = elements;

@@ -3,11 +3,11 @@
  * instead of recomputing it for each document.
  */
 import { isInt64 } from "../../base/bigints.ts";
-import { divide, isInteger, shortestInt, toDouble } from "../../bson/arithmetic.ts";
+import { divide, isInteger, narrowestInteger, toDouble } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
-import { compareValues, isNested } from "../../bson/compare.ts";
-import type { CompareText } from "../../bson/compare.ts";
-import { Decimal128, doubleOf, isNumeric, undefinedValue } from "../../bson/types.ts";
+import { compareValues, isDocumentOrArray } from "../../bson/compare.ts";
+import type { StringComparator } from "../../bson/compare.ts";
+import { Decimal128, toBsonDouble, isNumeric, undefinedValue } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { compareInSteps } from "../compare-large.ts";
 import { NumberSum } from "../expression/number-sum.ts";
@@ -29,7 +29,7 @@ export interface Sliding {
 }
 
 /** Returns the incremental version of an accumulator, or undefined if there is none. */
-export function slidingFor(operator: string, compareText?: CompareText): Sliding | undefined {
+export function slidingFor(operator: string, compareText?: StringComparator): Sliding | undefined {
   switch (operator) {
     case "$sum":
       return new SlidingSum();
@@ -81,14 +81,15 @@ class SlidingSum implements Sliding {
     }
     this.#doubles += sign;
     if (this.#doubles === 0) this.#sum = new NumberSum();
-    else this.#sum.add(doubleOf(sign * double));
+    else this.#sum.add(toBsonDouble(sign * double));
   }
 
   protected total(): BsonNumber | undefined {
     if (this.#fixed > 0) return undefined;
     const whole = this.#whole;
-    if (this.#doubles === 0 && isInt64(whole)) return this.#longs > 0 ? whole : shortestInt(whole);
-    return doubleOf(toDouble(this.#sum.total) + Number(whole));
+    if (this.#doubles === 0 && isInt64(whole))
+      return this.#longs > 0 ? whole : narrowestInteger(whole);
+    return toBsonDouble(toDouble(this.#sum.total) + Number(whole));
   }
 
   result(): BsonValue | undefined {
@@ -115,18 +116,18 @@ function isLongText(value: BsonValue): boolean {
  */
 class SlidingExtreme implements Sliding {
   readonly #sign: number;
-  readonly #compareText: CompareText | undefined;
+  readonly #compareText: StringComparator | undefined;
   readonly #best: { readonly value: BsonValue; readonly index: number }[] = [];
   #first = 0;
 
-  constructor(sign: 1 | -1, compareText: CompareText | undefined) {
+  constructor(sign: 1 | -1, compareText: StringComparator | undefined) {
     this.#sign = sign;
     this.#compareText = compareText;
   }
 
   add(value: Value, index: number): Working<void> | void {
     if (value === undefined || value === null || value === undefinedValue) return;
-    if (isNested(value) || isLongText(value)) return this.#addInSteps(value, index);
+    if (isDocumentOrArray(value) || isLongText(value)) return this.#addInSteps(value, index);
     const best = this.#best;
     while (best.length > this.#first) {
       const last = best.at(-1)?.value;
@@ -201,6 +202,6 @@ class SlidingDeviation implements Sliding {
   result(): BsonValue | undefined {
     if (this.#fixed > 0) return undefined;
     const count = this.#count - this.#missing;
-    return count <= 0 ? null : doubleOf(Math.sqrt(Math.max(0, this.#squares) / count));
+    return count <= 0 ? null : toBsonDouble(Math.sqrt(Math.max(0, this.#squares) / count));
   }
 }

@@ -3,7 +3,7 @@
  * sort values.
  */
 import { partitionPoint } from "../../base/partition-point.ts";
-import { add, isInteger, toWhole } from "../../bson/arithmetic.ts";
+import { add, isInteger, toExactBigInt } from "../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../bson/arithmetic.ts";
 import { compareValues } from "../../bson/compare.ts";
 import { BsonDate, isArray, isDocument, isInt32, isNumeric, typeName } from "../../bson/types.ts";
@@ -98,7 +98,7 @@ function boundOf(
 }
 
 function documentBound(value: BsonValue): BsonNumber {
-  const whole = isNumeric(value) ? toWhole(value) : undefined;
+  const whole = isNumeric(value) ? toExactBigInt(value) : undefined;
   if (whole !== undefined && isInt32(Number(whole))) return Number(whole);
   throw failed("Numeric document-based bounds must be an integer");
 }
@@ -127,7 +127,7 @@ function rangeRule(window: BsonDocument, range: BsonValue, place: WindowPlace): 
   if (unit !== undefined && typeof unit !== "string") throw failed("'unit' must be a string");
   const [lower, upper] = boundsOf(range, place, (value) => {
     if (!isNumeric(value)) throw failed("Range-based bounds expression must be a number");
-    if (unit === undefined || isInteger(value) || toWhole(value) !== undefined) return value;
+    if (unit === undefined || isInteger(value) || toExactBigInt(value) !== undefined) return value;
     throw failed("With 'unit', range-based bounds must be an integer");
   });
   const [sorted] = place.sortBy;

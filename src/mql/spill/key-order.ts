@@ -1,7 +1,7 @@
 /** Defines how the keys of an external sort are compared and how they are serialized in a run. */
 import { readArray } from "../../bson/read.ts";
 import type { BsonArray } from "../../bson/types.ts";
-import { written } from "../../bson/write.ts";
+import { buildBsonDocument } from "../../bson/write.ts";
 import { encodeInSteps, isLargeValue, LARGE_BYTES, valuesInSteps } from "../large-values.ts";
 import type { SortKey } from "../sort-order.ts";
 import type { Working } from "../steps.ts";
@@ -35,7 +35,9 @@ export function valueOrder<K extends SortKey>(compare: (a: K, b: K) => number): 
   return {
     compare,
     encode(key) {
-      const bytes = written((writer) => key.forEach((each, at) => writer.item(at, each ?? null)));
+      const bytes = buildBsonDocument((writer) =>
+        key.forEach((each, at) => writer.item(at, each ?? null)),
+      );
       return bytes.toString("latin1");
     },
     decode: (text) => readArray(Buffer.from(text, "latin1"), 0) as SortKey as K,

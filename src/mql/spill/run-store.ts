@@ -6,7 +6,7 @@
  *   record   length of the key u32, key, document in BSON
  */
 import { isCronosError } from "../../base/errors.ts";
-import { countBytes } from "../../base/work-meter.ts";
+import { countWorkForBytes } from "../../base/work-meter.ts";
 import { int32At } from "../../bson/read.ts";
 import { exceededMemory, spillingOf, stageBytesMax } from "../pipeline/held-bytes.ts";
 import type { SharedMemory, SpillFile } from "../query-context.ts";
@@ -42,7 +42,7 @@ export class RunStore {
   }
 
   put(block: Buffer): Block {
-    countBytes(block.length);
+    countWorkForBytes(block.length);
     const spilled = this.#spilled(block);
     if (spilled !== undefined) return spilled;
     this.#hold(block.length);
@@ -89,7 +89,7 @@ export class RunStore {
 
   /** Returns the bytes of a block and releases its memory. Each block may be taken only once. */
   take(block: Block): Buffer {
-    countBytes(block.length);
+    countWorkForBytes(block.length);
     if (!Buffer.isBuffer(block)) {
       return (this.#file as SpillFile).read(block.position, block.length);
     }

@@ -4,7 +4,7 @@
  */
 import { isDocument, typeName } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
-import { written } from "../../bson/write.ts";
+import { buildBsonDocument } from "../../bson/write.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { filterOf } from "../filter/compile-filter.ts";
 import type { FilterNode } from "../filter/filter-node.ts";
@@ -44,7 +44,7 @@ function parseArrayFilter(
     const compiled = filterOf(node, context);
     const field = name ?? "";
     test = (element) => {
-      return compiled.matches(written((writer) => writer.rawField(field, element)));
+      return compiled.matches(buildBsonDocument((writer) => writer.rawField(field, element)));
     };
   } catch (error) {
     const code = mongoCodeOf(error);

@@ -1,5 +1,5 @@
 /** Validates the nesting depth, field names and _id of a document before it is stored. */
-import { DEPTH_MAX, Elements, int32At } from "../../bson/read.ts";
+import { DEPTH_MAX, ElementCursor, int32At } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes, isDocument, typeName } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -16,7 +16,7 @@ export function checkNesting({ bytes, type, at, end }: RawValue, depth: number):
     throw mqlError("Overflow", `Document exceeds maximum nesting depth of ${DEPTH_MAX}`);
   }
   if (depth + (end - at) / LEVEL_BYTES < DEPTH_MAX) return;
-  const elements = new Elements(bytes, isScope ? at + 8 + int32At(bytes, at + 4) : at);
+  const elements = new ElementCursor(bytes, isScope ? at + 8 + int32At(bytes, at + 4) : at);
   while (elements.next()) checkNesting(elements, depth + 1);
 }
 

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import * as fc from "fast-check";
 import { bsonValues } from "../../../test/support/bson-values.ts";
-import { checkDocument, Elements, readDocument } from "../../bson/read.ts";
+import { checkDocument, ElementCursor, readDocument } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
@@ -129,7 +129,7 @@ test("the description of a pipeline update reports every change", () => {
 /** Returns the bytes of all elements except the named fields. */
 function elementsBut(left: ReadonlySet<string>, document: Buffer): readonly string[] {
   const all: string[] = [];
-  const elements = new Elements(document);
+  const elements = new ElementCursor(document);
   while (elements.next()) {
     if (left.has(elements.name)) continue;
     all.push(document.toString("hex", elements.nameAt - 1, elements.end));

@@ -5,7 +5,7 @@
  *
  * Sizes are computed as for MongoDB's oplog entries, so that the same updates get a description.
  */
-import { Elements, readValue } from "../../bson/read.ts";
+import { ElementCursor, readValue } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -100,7 +100,7 @@ class Difference {
  * document.
  */
 function compareDocuments(before: RawValue, after: RawValue, difference: Difference): boolean {
-  const old = new Elements(before.bytes, before.at);
+  const old = new ElementCursor(before.bytes, before.at);
   const current = elementsAt(after);
   let hasOld = old.next();
   let hasCurrent = current.next();
@@ -123,8 +123,8 @@ function compareDocuments(before: RawValue, after: RawValue, difference: Differe
   return difference.size < after.end - after.at;
 }
 
-function elementsAt({ bytes, at }: RawValue): Elements {
-  return new Elements(bytes, at);
+function elementsAt({ bytes, at }: RawValue): ElementCursor {
+  return new ElementCursor(bytes, at);
 }
 
 function compareArrays(before: RawValue, after: RawValue, difference: Difference): boolean {
@@ -144,7 +144,7 @@ function compareArrays(before: RawValue, after: RawValue, difference: Difference
 
 function compareFields(
   name: string,
-  { before, after }: { readonly before: Elements; readonly after: Elements },
+  { before, after }: { readonly before: ElementCursor; readonly after: ElementCursor },
   difference: Difference,
 ): void {
   if (areIdentical(before, after)) return;

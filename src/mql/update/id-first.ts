@@ -1,10 +1,10 @@
 /** Ensures that _id is the first field of a stored document and that updates do not change it. */
 import { areEqual } from "../../bson/compare.ts";
 import { findElement, readValue } from "../../bson/read.ts";
-import type { Elements } from "../../bson/read.ts";
+import type { ElementCursor } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { written } from "../../bson/write.ts";
+import { buildBsonDocument } from "../../bson/write.ts";
 import { mqlError } from "../mql-error.ts";
 import { showField } from "../show-value.ts";
 import { checkId } from "./check-document.ts";
@@ -19,7 +19,7 @@ export function withIdFirst(document: Buffer, newId: () => BsonValue): Buffer {
     const value = newId();
     checkId(value);
     return checked(
-      written((writer) => {
+      buildBsonDocument((writer) => {
         writer.field("_id", value);
         writer.elements(document, 4, document.length - 1);
       }),
@@ -50,9 +50,9 @@ export function withIdOf(before: Buffer, after: Buffer): Buffer {
 }
 
 /** Encodes `id` followed by all other fields of the document. */
-function joined(id: Elements, document: Buffer): Buffer {
+function joined(id: ElementCursor, document: Buffer): Buffer {
   const other = findElement(document, 0, idName);
-  return written((writer) => {
+  return buildBsonDocument((writer) => {
     writer.element(id);
     writer.elements(document, 4, other === undefined ? 4 : other.nameAt - 1);
     writer.elements(document, other?.end ?? 4, document.length - 1);

@@ -4,7 +4,7 @@
  */
 import type { RawValue } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { written } from "../../bson/write.ts";
+import { buildBsonDocument } from "../../bson/write.ts";
 import type { UpdateContext } from "./update-context.ts";
 
 /** Identifies a field in error messages. */
@@ -45,7 +45,7 @@ export type ParseModifier = (
 
 /** Builds an encoded array from encoded values. */
 export function arrayOf(values: readonly RawValue[]): RawValue {
-  const bytes = written((writer) => {
+  const bytes = buildBsonDocument((writer) => {
     writer.beginArray("");
     for (let at = 0; at < values.length; at++) {
       writer.rawField(String(at), values[at] as RawValue);

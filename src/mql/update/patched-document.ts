@@ -6,10 +6,10 @@
  *   patches  elements of the source that were replaced, removed or opened
  *   added    new fields in order, or new array elements by index, with gaps filled by null
  */
-import { Elements, int32At } from "../../bson/read.ts";
+import { ElementCursor, int32At } from "../../bson/read.ts";
 import type { RawValue } from "../../bson/read.ts";
 import { bsonTypes } from "../../bson/types.ts";
-import { encodeDocument, encodeValue, written } from "../../bson/write.ts";
+import { encodeDocument, encodeValue, buildBsonDocument } from "../../bson/write.ts";
 import type { BsonWriter } from "../../bson/write.ts";
 import { mqlError } from "../mql-error.ts";
 import type { FieldName } from "./field-name.ts";
@@ -93,7 +93,7 @@ export class PatchedDocument {
 
   #countSource(): number {
     if (this.#sourceLength === undefined) {
-      const elements = new Elements(this.#bytes, this.#at);
+      const elements = new ElementCursor(this.#bytes, this.#at);
       let length = 0;
       while (elements.next()) length++;
       this.#sourceLength = length;
@@ -113,24 +113,24 @@ export class PatchedDocument {
     return isPadding ? addedEntry(key, nullValue) : undefined;
   }
 
-  #entryAt(elements: Elements, name: string): Entry | undefined {
+  #entryAt(elements: ElementCursor, name: string): Entry | undefined {
     const start = elements.nameAt - 1;
     const patched = this.#patches?.get(start);
     if (patched !== undefined) return patched.part === undefined ? undefined : patched;
     return { name, start, end: elements.end, part: elements.keep(), isToldWhole: false };
   }
 
-  #search(name: FieldName, key: string): Elements | undefined {
+  #search(name: FieldName, key: string): ElementCursor | undefined {
     if (this.#starts === undefined && ++this.#searches > SEARCHES_MAX) this.#starts = this.#index();
     if (this.#starts !== undefined) {
       const start = this.#starts.get(key);
       if (start === undefined) return undefined;
       // Elements skips a 4-byte length prefix, so it is positioned 4 bytes before the element.
-      const found = new Elements(this.#bytes, start - 4);
+      const found = new ElementCursor(this.#bytes, start - 4);
       found.next();
       return found;
     }
-    const elements = new Elements(this.#bytes, this.#at);
+    const elements = new ElementCursor(this.#bytes, this.#at);
     if (!this.isArray) {
       while (elements.next()) if (elements.isNamed(name.utf8)) return elements;
       return undefined;
@@ -141,7 +141,7 @@ export class PatchedDocument {
 
   #index(): ReadonlyMap<string, number> {
     const starts = new Map<string, number>();
-    const elements = new Elements(this.#bytes, this.#at);
+    const elements = new ElementCursor(this.#bytes, this.#at);
     for (let index = 0; elements.next(); index++) {
       const key = this.isArray ? String(index) : elements.name;
       if (!starts.has(key)) starts.set(key, elements.nameAt - 1);
@@ -151,7 +151,7 @@ export class PatchedDocument {
 
   /** Yields the original elements, ignoring all changes. */
   *entries(): Iterable<Entry & { readonly part: RawValue }> {
-    const elements = new Elements(this.#bytes, this.#at);
+    const elements = new ElementCursor(this.#bytes, this.#at);
     for (let index = 0; elements.next(); index++) {
       yield {
         name: this.isArray ? String(index) : elements.name,
@@ -233,7 +233,7 @@ export class PatchedDocument {
    * Encodes the document with its changes. Throws BSONObjectTooLarge if it exceeds the size limit.
    */
   encode(): Buffer {
-    const bytes = written((writer) => this.write(writer));
+    const bytes = buildBsonDocument((writer) => this.write(writer));
     checkSize(bytes.length);
     return bytes;
   }
@@ -291,7 +291,7 @@ function writePart(writer: BsonWriter, name: string, part: RawValue | PatchedDoc
 
 /** Encodes a patched document or array as a RawValue. */
 export function encodedPart(part: PatchedDocument): RawValue {
-  const bytes = written((writer) => writePart(writer, "", part));
+  const bytes = buildBsonDocument((writer) => writePart(writer, "", part));
   return { bytes, type: bytes[4] as number, at: 6, end: bytes.length - 1 };
 }
 

@@ -5,7 +5,7 @@ import type { TestContext } from "node:test";
 import { Client, credentials, Metadata } from "@grpc/grpc-js";
 import { caller, RecordedSpans, traceparentOf } from "../../../test/support/recorded-spans.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
-import { bytesField, varintField } from "../../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 
 const publish = "cronos_db.EventService/Publish";
 const { traceparent, tracestate } = caller;
@@ -13,8 +13,13 @@ const asIs = (bytes: Buffer): Buffer => bytes;
 
 /** Encodes a PublishRequest, which is also a valid PublishBatchRequest. */
 function requestOf(id: string): Buffer {
-  const fields = [bytesField(1, id), varintField(2, 1), bytesField(3, "x"), bytesField(4, "t")];
-  return bytesField(1, Buffer.concat(fields));
+  const fields = [
+    encodeBytesField(1, id),
+    encodeVarintField(2, 1),
+    encodeBytesField(3, "x"),
+    encodeBytesField(4, "t"),
+  ];
+  return encodeBytesField(1, Buffer.concat(fields));
 }
 
 async function setUp(t: TestContext) {

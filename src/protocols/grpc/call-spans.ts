@@ -4,8 +4,8 @@
 import { ServerInterceptingCall, status } from "@grpc/grpc-js";
 import type { Metadata, ServerInterceptor } from "@grpc/grpc-js";
 import type { Attributes } from "@opentelemetry/api";
-import { startRequest } from "../../ports/trace-context.ts";
-import type { ServedRequest } from "../../ports/trace-context.ts";
+import { startRequestSpan } from "../../ports/trace-context.ts";
+import type { RequestSpan } from "../../ports/trace-context.ts";
 import { endSpan } from "../../ports/tracing.ts";
 import { rpcAttributes, rpcStatusAttribute } from "./messages/rpc-attributes.ts";
 
@@ -32,7 +32,7 @@ export const traceCalls: ServerInterceptor = ({ path }, call) => new TracedCall(
 class TracedCall extends ServerInterceptingCall {
   readonly #path: string;
   /** The traced request. It is set from the arrival of the metadata until the call ends. */
-  #request: ServedRequest | undefined;
+  #request: RequestSpan | undefined;
 
   constructor(path: string, call: Parameters<ServerInterceptor>[1]) {
     super(call);
@@ -65,7 +65,7 @@ class TracedCall extends ServerInterceptingCall {
     const attributes: Attributes = { ...rpcAttributes(name), "client.address": remoteAddress };
     const [traceparent] = metadata.get("traceparent");
     const tracestate = metadata.get("tracestate").join(",");
-    this.#request = startRequest(name, { attributes }, { traceparent, tracestate });
+    this.#request = startRequestSpan(name, { attributes }, { traceparent, tracestate });
   }
 
   #within(run: () => void): void {

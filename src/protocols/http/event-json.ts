@@ -7,7 +7,7 @@
  * Times in requests are Unix ms or RFC 3339 text; times in responses are Unix ms.
  */
 import { Buffer, isUtf8 } from "node:buffer";
-import { invalid } from "../../base/invalid-argument.ts";
+import { invalidField } from "../../base/invalid-argument.ts";
 import type {
   DeadLetter,
   EventInput,
@@ -200,7 +200,7 @@ export const eventList = array(StoredEventBody);
 export function toMs(value: number | string, field: string): number {
   const ms = typeof value === "number" ? value : Date.parse(value);
   if (Number.isSafeInteger(ms)) return ms;
-  throw invalid(field, value, timeExpected);
+  throw invalidField(field, value, timeExpected);
 }
 
 /** Converts each defined time to Unix ms. `place` prefixes the field names in error messages. */
@@ -230,7 +230,7 @@ export function dueTime(
 ): number | undefined {
   if (at === undefined) return delayMs === undefined ? undefined : now + delayMs;
   if (delayMs === undefined) return toMs(at, `${field}.at`);
-  throw invalid(`${field}.delayMs`, delayMs, "at or delayMs, not both");
+  throw invalidField(`${field}.delayMs`, delayMs, "at or delayMs, not both");
 }
 
 /** Converts a validated body to an event for the engine. `delayMs` counts from `now`. */
@@ -264,10 +264,10 @@ export function payloadOf(body: PayloadFields, field: string): Uint8Array | stri
   if (base64 === undefined) {
     if (typeof value === "string") return value;
     if (value !== undefined) return jsonPayload(value, `${field}.payload`);
-    throw invalid(`${field}.payload`, undefined, "payload or payloadBase64");
+    throw invalidField(`${field}.payload`, undefined, "payload or payloadBase64");
   }
   if (value !== undefined) {
-    throw invalid(`${field}.payloadBase64`, base64, "payload or payloadBase64, not both");
+    throw invalidField(`${field}.payloadBase64`, base64, "payload or payloadBase64, not both");
   }
   return base64Bytes(base64, `${field}.payloadBase64`);
 }
@@ -279,7 +279,7 @@ export function base64Bytes(base64: string, field: string): Buffer {
   const digits = base64.replace(/=+$/, "").length;
   const isWhole = digits % 4 !== 1 && Math.floor((digits * 3) / 4) === bytes.length;
   if (isWhole && /^[\w+/-]*={0,2}$/.test(base64)) return bytes;
-  throw invalid(field, base64, "base64");
+  throw invalidField(field, base64, "base64");
 }
 
 function payloadFieldsOf(payload: Uint8Array): PayloadFields<string> {

@@ -7,7 +7,7 @@
  * still rejected.
  */
 import { Worker } from "node:worker_threads";
-import { systemCode } from "../../base/any-realm.ts";
+import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 
 /**
@@ -83,7 +83,7 @@ function parseInWorker(text: string): Promise<string | undefined> {
     });
     // The caller's parser reports the position of a syntax error.
     worker.once("error", (error) => {
-      if (systemCode(error) === "ERR_WORKER_OUT_OF_MEMORY") reject(tooHeavy());
+      if (systemErrorCode(error) === "ERR_WORKER_OUT_OF_MEMORY") reject(tooHeavy());
       else resolve(undefined);
     });
   });

@@ -6,8 +6,8 @@ import { isUtf8 } from "node:buffer";
 import type { IncomingHttpHeaders } from "node:http";
 import type { FastifyInstance, FastifyRequest } from "fastify";
 import { CronosError } from "../../base/errors.ts";
-import { parsePart, plainJson } from "../../base/plain-json.ts";
-import { placeIn, plainBytes } from "../../base/plain-text.ts";
+import { parseJsonFragment, parseJsonBytes } from "../../base/plain-json.ts";
+import { formatLineAndColumn, normalizeToUtf8 } from "../../base/plain-text.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { stringifyPayloads } from "./heavy-json.ts";
 import { statusError } from "./http-errors.ts";
@@ -38,7 +38,7 @@ export function installBodyParsers(server: FastifyInstance, clock: Pick<Clock, "
     if (request.headers["content-length"] === undefined) undeclaredSizes.set(request, body.length);
     if (encoding === "identity") {
       const isText = formOf(request) !== "value";
-      return isText ? plainBytes(body as Buffer) : readJson(body as Buffer, pause);
+      return isText ? normalizeToUtf8(body as Buffer) : readJson(body as Buffer, pause);
     }
     throw statusError(415, `Body must not be compressed: got ${encoding.slice(0, 100)}`);
   };
@@ -105,7 +105,7 @@ export function hasLargeBody(headers: IncomingHttpHeaders): boolean {
 
 /** Parses a body, calling `pause` between steps. Returns undefined for an empty body. */
 export async function readJson(given: Buffer, pause: () => Promise<void>): Promise<unknown> {
-  const body = plainBytes(given);
+  const body = normalizeToUtf8(given);
   const scan = new JsonCostScanner(body);
   // Pause first, because concatenating a large body has already taken time.
   if (body.length > scannedBytes) await pause();
@@ -135,7 +135,7 @@ export async function readJson(given: Buffer, pause: () => Promise<void>): Promi
   if (pieces.at(-1)?.isLast !== true) {
     throw notJson(`it ends too early, at ${lineAndColumnAt(body, body.length)}`);
   }
-  const value = parsePart(textAround(body, pieces), "Body", (text, at) => {
+  const value = parseJsonFragment(textAround(body, pieces), "Body", (text, at) => {
     return lineAndColumnAt(body, offsetInBody(pieces, Buffer.byteLength(text.slice(0, at))));
   });
   // The scan guarantees that the value is an object. If the field occurs twice, the last array
@@ -149,7 +149,7 @@ async function itemsOf(body: Buffer, piece: JsonPiece): Promise<readonly unknown
   const text = `[${body.toString("utf8", start, end)}]`;
   const light = isHeavy ? await stringifyPayloads(text) : undefined;
   if (light !== undefined) return JSON.parse(light);
-  const items = parsePart(text, "Body", (part, at) => {
+  const items = parseJsonFragment(text, "Body", (part, at) => {
     return lineAndColumnAt(body, start - 1 + Buffer.byteLength(part.slice(0, at)));
   });
   if (Array.isArray(items) && items.length > 0) return items;
@@ -185,13 +185,13 @@ function offsetInBody(pieces: readonly JsonPiece[], at: number): number {
 /** Returns the line and column of a byte offset. */
 function lineAndColumnAt(body: Buffer, at: number): string {
   const before = body.toString("utf8", 0, at);
-  return placeIn(before, before.length);
+  return formatLineAndColumn(before, before.length);
 }
 
 /** Parses a body in one step. Returns undefined for an empty body. */
 export function parseJson(body: Buffer): unknown {
   if (body.length === 0) return undefined;
-  return plainJson(body, "Body");
+  return parseJsonBytes(body, "Body");
 }
 
 function unknownType(type: string | undefined): Error {

@@ -3,7 +3,7 @@
  * permissions before a route's handler receives it.
  */
 import type { FastifyRequest } from "fastify";
-import { invalid } from "../../base/invalid-argument.ts";
+import { invalidField } from "../../base/invalid-argument.ts";
 import { adminRequest } from "../../engine/auth/admin-request.ts";
 import { statisticsRequest } from "../../engine/auth/figures-request.ts";
 import {
@@ -74,7 +74,7 @@ function namespaceBackend(request: FastifyRequest, backend: HttpBackend): HttpBa
     return withPermissions(backend, account, home);
   request.query = query;
   if (typeof namespace !== "string" || backend.eventsOf === undefined) {
-    throw invalid(`query.${namespaceParameter}`, namespace, "the name of a namespace");
+    throw invalidField(`query.${namespaceParameter}`, namespace, "the name of a namespace");
   }
   const events = backend.eventsOf(namespace);
   return withPermissions({ ...backend, events, encoded: events }, account, namespace);

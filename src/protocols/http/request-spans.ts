@@ -3,7 +3,7 @@
  * The span records the route rather than the URL, which may contain ids, queries and passwords.
  */
 import type { FastifyInstance } from "fastify";
-import { startRequest } from "../../ports/trace-context.ts";
+import { startRequestSpan } from "../../ports/trace-context.ts";
 import { endSpan, isTracing } from "../../ports/tracing.ts";
 
 const knownMethods = /^(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS|TRACE|CONNECT)$/;
@@ -23,7 +23,7 @@ export function traceRequests(server: FastifyInstance): void {
     };
     const name = `${method ?? "HTTP"} ${route ?? ""}`.trimEnd();
     const { traceparent, tracestate } = request.headers;
-    const { span, within } = startRequest(name, { attributes }, { traceparent, tracestate });
+    const { span, within } = startRequestSpan(name, { attributes }, { traceparent, tracestate });
     response.once("close", () => {
       // There is no status if the client disconnected before the response started.
       const status = response.headersSent ? response.statusCode : undefined;

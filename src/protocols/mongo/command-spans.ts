@@ -8,7 +8,7 @@ import { isArray, isDocument } from "../../bson/types.ts";
 import type { MaybePromise } from "../../engine/documents/documents-api.ts";
 import { andThen } from "../../engine/documents/soon.ts";
 import { codeNameOf } from "../../mql/mql-error.ts";
-import { startRequest } from "../../ports/trace-context.ts";
+import { startRequestSpan } from "../../ports/trace-context.ts";
 import { endSpan } from "../../ports/tracing.ts";
 import type { MongoClient } from "./client.ts";
 import type { CommandLookup } from "./command.ts";
@@ -50,7 +50,7 @@ export function dispatchInSpan(
     "client.address": client.remoteAddress.replace(/:\d+$/, ""),
   };
   const name = `${operation ?? "cronosdb"} ${collection ?? ""}`.trimEnd();
-  const { span, within } = startRequest(name, { attributes });
+  const { span, within } = startRequestSpan(name, { attributes });
   const reply = within(() => dispatch(client, message, commands));
   if (!span.isRecording()) return reply;
   return andThen(reply, (made) => {

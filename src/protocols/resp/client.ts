@@ -6,7 +6,11 @@ import { homeNamespace } from "../../engine/auth/namespace-access.ts";
 import { hasLostPermission } from "../../engine/auth/lost-rights.ts";
 import { consumerAccessRequests } from "../../engine/operations/guarded-events.ts";
 import { ConnectionSlot } from "../../engine/limits/connection-slot.ts";
-import { basePath, databaseOfPath, databasePath } from "../../models/namespaces/databases.ts";
+import {
+  baseNamespacePath,
+  databaseOfPath,
+  databasePath,
+} from "../../models/namespaces/databases.ts";
 import { abortIfPermissionsLost } from "../clients.ts";
 import type { UnblockReason } from "../clients.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
@@ -208,8 +212,8 @@ export class ConnectedClient implements RespClient {
    * databases 1 to 15 have the same names in all namespaces.
    */
   #isForeignDatabase(path: string): boolean {
-    const base = basePath(path);
-    return base !== path && base !== toBinaryString(basePath(this.session.namespaceName));
+    const base = baseNamespacePath(path);
+    return base !== path && base !== toBinaryString(baseNamespacePath(this.session.namespaceName));
   }
 
   /** Enters the user's home namespace. As in Redis, a login keeps the database number. */

@@ -6,8 +6,8 @@
  * RESP has no headers, so only EVENT.PUBLISH can have a parent span: the `traceparent` in its META.
  */
 import type { Span } from "@opentelemetry/api";
-import { startRequest } from "../../ports/trace-context.ts";
-import type { Carrier } from "../../ports/trace-context.ts";
+import { startRequestSpan } from "../../ports/trace-context.ts";
+import type { TraceCarrier } from "../../ports/trace-context.ts";
 import { endSpan, errorTypeOf, spanTime } from "../../ports/tracing.ts";
 import type { RespClient } from "./command.ts";
 import { dispatch } from "./dispatch.ts";
@@ -51,7 +51,7 @@ export class CommandSpans {
     const operation = spec && resolveSubcommand(spec, args).name.toUpperCase().replace("|", " ");
     const options = { startTime: this.#heldSince ?? spanTime() };
     const sent = operation === "EVENT.PUBLISH" ? metaOf(args) : {};
-    const { span, within } = startRequest(operation ?? "cronosdb", options, sent);
+    const { span, within } = startRequestSpan(operation ?? "cronosdb", options, sent);
     this.#heldSince = this.#errorType = undefined;
     // Most spans are not sampled, and the work below would noticeably slow down a SET.
     if (!span.isRecording()) return dispatch(client, request, this.#reply);
@@ -85,7 +85,7 @@ export class CommandSpans {
 }
 
 /** Extracts the trace context from the META pairs, which are the last arguments of the command. */
-function metaOf(args: readonly Buffer[]): Carrier {
+function metaOf(args: readonly Buffer[]): TraceCarrier {
   const textAt = (at: number): string => args[at]?.toString("latin1", 0, FIELD_BYTES_MAX) ?? "";
   const meta: { traceparent?: string; tracestate?: string } = {};
   for (let at = args.length - 2; at >= META_FROM; at -= 2) {

@@ -4,7 +4,7 @@
  * A lookup hashes the received bytes of the name, without creating a string.
  */
 import { assert } from "../../base/assert.ts";
-import { pushTo } from "../../base/maps.ts";
+import { pushToMapList } from "../../base/maps.ts";
 import type { CommandLookup, CommandSpec } from "./command.ts";
 
 /** Clears the bit that distinguishes lower case from upper case. */
@@ -41,7 +41,7 @@ export class CommandTable implements CommandLookup {
     for (const name of spec.alias === undefined ? [spec.name] : [spec.name, spec.alias]) {
       const bytes = Buffer.from(name.toUpperCase());
       assert(this.find(bytes) === undefined, "Commands must have different names");
-      pushTo(this.#byHash, hashOf(bytes), { bytes, spec });
+      pushToMapList(this.#byHash, hashOf(bytes), { bytes, spec });
     }
   }
 }

@@ -1,5 +1,5 @@
 /** Turns the `listen` option of open() into the configuration of a server. */
-import { invalid, invalidArgument } from "../../base/invalid-argument.ts";
+import { invalidField, invalidArgument } from "../../base/invalid-argument.ts";
 import { nonEmptyText } from "../../engine/common/shape.ts";
 import type { ListenOptions } from "../../engine/open/listen-options.ts";
 import { isLoopback, listenerNames, parseListenAddress } from "./listen-address.ts";
@@ -14,7 +14,7 @@ export const libraryListeners = ["http", "grpc", "resp", "mongo"] as const;
  */
 export function listenConfig(listen: ListenOptions): ServerConfig {
   if (listen.password !== undefined && !nonEmptyText.accepts(listen.password)) {
-    throw invalid("open() options.listen.password", undefined, nonEmptyText.expected);
+    throw invalidField("open() options.listen.password", undefined, nonEmptyText.expected);
   }
   const flags: Record<string, unknown> = {
     requirepass: listen.password,

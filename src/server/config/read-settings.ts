@@ -10,7 +10,7 @@ import { readFileSync, statSync } from "node:fs";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
-import { plainJson } from "../../base/plain-json.ts";
+import { parseJsonBytes } from "../../base/plain-json.ts";
 import type { SettingName, SettingValues } from "./declaration.ts";
 import type { Setting } from "./setting.ts";
 import { settingDeclarations, environmentVariableName, settingNames } from "./declaration.ts";
@@ -141,7 +141,7 @@ function readFile(path: string): Layer {
 }
 
 function parseFile(path: string): Record<string, unknown> {
-  const content = plainJson(readBytes(path), `Configuration ${path}`);
+  const content = parseJsonBytes(readBytes(path), `Configuration ${path}`);
   if (typeof content !== "object" || content === null || Array.isArray(content)) {
     throw new CronosError("INVALID_ARGUMENT", `Configuration ${path} must be a JSON object`);
   }

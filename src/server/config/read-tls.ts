@@ -8,7 +8,7 @@ import { readFileSync, statSync } from "node:fs";
 import { createSecureContext } from "node:tls";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
-import { plainBytes } from "../../base/plain-text.ts";
+import { normalizeToUtf8 } from "../../base/plain-text.ts";
 import type { TlsCredentials } from "../../protocols/tls-port.ts";
 import type { ClientTlsFiles, TlsFiles } from "./server-config.ts";
 
@@ -89,7 +89,7 @@ function read(setting: PemFile["setting"], path: string): PemFile {
     throw invalid(file, `it is DER: convert it with openssl ${kind} -inform der -in … -out …`);
   }
   // OpenSSL needs the BEGIN marker at the very start of a line, and LF or CRLF line endings.
-  const text = attempt(file, () => plainBytes(bytes).toString("latin1"));
+  const text = attempt(file, () => normalizeToUtf8(bytes).toString("latin1"));
   return { ...file, text: text.replaceAll(/\r\n?/g, "\n") };
 }
 

@@ -5,7 +5,7 @@ import type { ClusterTimeouts } from "../../cluster/deadlines.ts";
 import { engineSettings } from "../../engine/common/settings.ts";
 import type { EngineSettings } from "../../engine/common/settings.ts";
 import { defaultClusterName } from "../../log/jetstream/cluster-name.ts";
-import { isNatsAddress, shownAddresses } from "../../log/jetstream/nats-address.ts";
+import { isNatsAddress, redactNatsAddresses } from "../../log/jetstream/nats-address.ts";
 import type { ConsoleMode } from "../../protocols/http/console/web-settings.ts";
 import type { BackupSchedule } from "../scheduled-backups.ts";
 import { settingDeclarations } from "./declaration.ts";
@@ -259,7 +259,7 @@ function clusterConfig(values: SettingValues): Pick<ServerConfig, "cluster"> {
     const login = ", the first with user:password@ or token@ in percent-encoding after the scheme";
     throw refusedSettingError(
       "cluster",
-      shownAddresses(cluster),
+      redactNatsAddresses(cluster),
       cluster.includes("@") ? form + login : form,
     );
   }

@@ -1,6 +1,6 @@
 /** Formats the values of settings as text, for comparison and for display. */
 import { redacted } from "../../base/masked-url.ts";
-import { shownAddresses } from "../../log/jetstream/nats-address.ts";
+import { redactNatsAddresses } from "../../log/jetstream/nats-address.ts";
 import { formatHost } from "./allowed-hosts.ts";
 import { settingDeclarations } from "./declaration.ts";
 import type { SettingName, SettingValues } from "./declaration.ts";
@@ -27,5 +27,5 @@ export function redactedSettingText(name: SettingName, values: SettingValues): s
   const text = settingText(name, values);
   const { isSecret = false }: Setting = settingDeclarations[name];
   if (isSecret) return text === "" ? text : redacted;
-  return name === "cluster" ? shownAddresses(text) : text;
+  return name === "cluster" ? redactNatsAddresses(text) : text;
 }

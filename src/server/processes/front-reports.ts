@@ -4,7 +4,7 @@
 import type { Links, LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Clock, Timer } from "../../ports/clock.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { CallObservation } from "../../protocols/grpc/services/open-call.ts";
 import type { HttpObservation } from "../../protocols/http/http-server.ts";
 import type { RequestTracker } from "../../protocols/http/influx/request-tracker.ts";
@@ -70,7 +70,7 @@ export class GatewayReports {
   async collect(): Promise<ConnectionCounts[]> {
     const asked = this.#links.others.map((other) => {
       const counts = this.#service.call(other, "connections").catch(() => undefined);
-      return within(this.#clock, REPLY_TIMEOUT_MS, counts);
+      return awaitWithTimeout(this.#clock, REPLY_TIMEOUT_MS, counts);
     });
     return (await Promise.all(asked)).filter((counts) => counts !== undefined);
   }

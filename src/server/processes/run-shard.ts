@@ -5,7 +5,7 @@
  */
 import { once } from "node:events";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { holdLocksFor } from "../../ports/lock-holder.ts";
+import { setLockOwnerPid } from "../../ports/lock-holder.ts";
 import { Certificate } from "../certificate.ts";
 import type { SettingValues } from "../config/declaration.ts";
 import { settingsAfterDetach, serverConfig } from "../config/server-config.ts";
@@ -25,7 +25,7 @@ interface ShardOptions extends Pick<RunServerOptions, "parts" | "read"> {
 /** Runs the shard until the supervisor stops it, and resolves with the exit status. */
 export async function runShard({ parts, read, onStarted }: ShardOptions): Promise<number> {
   for (const signal of ["SIGTERM", "SIGINT", "SIGHUP"]) process.on(signal, () => {});
-  holdLocksFor(process.ppid);
+  setLockOwnerPid(process.ppid);
   const [{ place, values, tls: checked }] = (await once(process, "message")) as [StartMessage];
   const config = serverConfig(withPreviousAddresses(values, place));
   const log = createLogger(config.logLevel).child({ shard: place.shard });

@@ -15,7 +15,7 @@ import { serializableEndpoints } from "../../cluster/node-stream.ts";
 import type { SuspendedClient } from "../../cluster/node-stream.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { removeSocket, socketAddress } from "../../ports/local-socket.ts";
-import { sleep, within } from "../../ports/sleep.ts";
+import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import type { ConnectionEnds, MetaRoute } from "../../protocols/leader-route.ts";
 import type { Acceptor, ClientSocket, OpenPort } from "../../protocols/open-port.ts";
 import { restoreClient } from "../../protocols/served-socket.ts";
@@ -95,7 +95,7 @@ export class SharedPorts {
   /** Returns whether the meta shard accepts an HTTP connection within AWAKE_MS_MAX. */
   async isMetaAwake(): Promise<boolean> {
     const socket = this.#open({ port: "http", ends: {} });
-    const taken = await within(this.#clock, AWAKE_MS_MAX, firstBytes(socket, 1));
+    const taken = await awaitWithTimeout(this.#clock, AWAKE_MS_MAX, firstBytes(socket, 1));
     socket.destroy();
     return taken !== undefined;
   }

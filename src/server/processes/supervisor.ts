@@ -22,7 +22,7 @@ import {
 import { backoffMs } from "../../ports/backoff.ts";
 import type { Timer } from "../../ports/clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
-import { privateDirectory, removeDirectory } from "../../ports/real-directories.ts";
+import { createPrivateTempDirectory, removeDirectory } from "../../ports/real-directories.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { ServerConfig } from "../config/server-config.ts";
 import type { ReadyLine, ServerParts } from "../server.ts";
@@ -51,7 +51,7 @@ export interface SupervisorParts extends Pick<ServerParts, "clock" | "log" | "pr
 export class Supervisor {
   readonly #config: ServerConfig;
   readonly #parts: SupervisorParts;
-  readonly #linksDir = privateDirectory();
+  readonly #linksDir = createPrivateTempDirectory();
   /** The shard processes, keyed by shard number. */
   readonly #children = new Map<number, ShardChildProcess>();
   readonly #addresses = new Map<number, ReadyMessage>();

@@ -11,7 +11,7 @@ import { defaultClusterTimeouts } from "../../cluster/deadlines.ts";
 import { Links } from "../../cluster/links.ts";
 import type { LinksParts, LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { followerError } from "../../shard/following-shard.ts";
 import type { Engine } from "../../engine/engine.ts";
 import { ReplicaDocuments, isDocumentRead } from "../documents/copied-documents.ts";
@@ -95,7 +95,11 @@ export class NodeReplicas {
     const shown = shards.map((shard) => {
       return this.#service.call(shard, "show", version, shares.get(shard) ?? []);
     });
-    const all = within(this.#engine.shardParts.queryClock, 2 * timeoutMs, Promise.all(shown));
+    const all = awaitWithTimeout(
+      this.#engine.shardParts.queryClock,
+      2 * timeoutMs,
+      Promise.all(shown),
+    );
     return (await all.catch(() => undefined))?.every(Boolean) === true;
   }
 

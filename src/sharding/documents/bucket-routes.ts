@@ -5,7 +5,7 @@
  */
 import { must } from "../../base/assert.ts";
 import { isCronosError, toCronosError } from "../../base/errors.ts";
-import { allApplied } from "../../base/outcome.ts";
+import { awaitAllWrites } from "../../base/outcome.ts";
 import { lostResponseError } from "../../cluster/link.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
@@ -188,7 +188,7 @@ export class BucketRoutes {
   async together<T>({ context }: BucketTarget, writes: () => Promise<T>[]): Promise<T[]> {
     if (context.transaction !== undefined)
       return this.orEnd(context, () => allSettledOrThrow(writes()));
-    return allApplied(writes()).catch((error: unknown) => {
+    return awaitAllWrites(writes()).catch((error: unknown) => {
       throw isCronosError(error, "UNAVAILABLE") ? lostResponseError() : error;
     });
   }

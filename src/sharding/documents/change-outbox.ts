@@ -12,7 +12,7 @@ import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { decodeChange, nextNumber, timeOf } from "../../models/documents/changes.ts";
 import { changeKey, collectedKey, readChangeKey } from "../../models/documents/rows.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { BucketTraffic } from "./bucket-traffic.ts";
@@ -69,7 +69,7 @@ export class ChangeOutbox {
     return () => {
       this.#logged = Math.max(this.#logged, next);
       traffic.announce(shard.tipDurable());
-      return within(clock, WAIT_MS_MAX, this.#sendOrRetry());
+      return awaitWithTimeout(clock, WAIT_MS_MAX, this.#sendOrRetry());
     };
   }
 

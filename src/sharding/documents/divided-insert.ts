@@ -4,12 +4,12 @@
  * a failed document is stored.
  */
 import { assert, must } from "../../base/assert.ts";
-import { crc16, SLOTS } from "../../base/crc16.ts";
+import { crc16, SLOT_COUNT } from "../../base/crc16.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { pushTo } from "../../base/maps.ts";
-import { partlyApplied } from "../../base/outcome.ts";
+import { pushToMapList } from "../../base/maps.ts";
+import { partlyAppliedError } from "../../base/outcome.ts";
 import { findElement } from "../../bson/read.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { lostResponseError } from "../../cluster/link.ts";
@@ -64,7 +64,7 @@ export function insertDivided(
   const layout = placementOf(target.bucket);
   // A retry must choose the same shard.
   const any = once ? crc16(keyToBytes(once.session)) + Number(once.number % 64n) : undefined;
-  const free = shardOfSlot(layout, any ?? routes.host.parts.random.below(SLOTS));
+  const free = shardOfSlot(layout, any ?? routes.host.parts.random.below(SLOT_COUNT));
   const owners = documents.map((document) => shardOfNewDocument(layout, document) ?? free);
   const [first = free] = owners;
   if (owners.every((owner) => owner === first)) {
@@ -156,7 +156,7 @@ class DividedInsert {
       const earlier = repeats.get(at) ?? at;
       const round = (roundOf[earlier] ?? 0) + (this.#owners[earlier] === owner ? 0 : 1);
       roundOf.push(round);
-      pushTo((rounds[round] ??= new Map()), owner, at);
+      pushToMapList((rounds[round] ??= new Map()), owner, at);
     }
     const outcomes: Outcome[] = [];
     for (const groups of rounds) {
@@ -193,7 +193,7 @@ class DividedInsert {
 
   #afterSteps(error: unknown): unknown {
     if (this.#target.context.transaction !== undefined) return error;
-    return isCronosError(error, "UNAVAILABLE") ? lostResponseError() : partlyApplied(error);
+    return isCronosError(error, "UNAVAILABLE") ? lostResponseError() : partlyAppliedError(error);
   }
 
   /**
@@ -227,7 +227,7 @@ class DividedInsert {
 
   #groups(start: number, end: number): Groups {
     const groups = new Map<number, number[]>();
-    for (let at = start; at < end; at++) pushTo(groups, this.#owners[at] as number, at);
+    for (let at = start; at < end; at++) pushToMapList(groups, this.#owners[at] as number, at);
     return groups;
   }
 

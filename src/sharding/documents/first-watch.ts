@@ -13,7 +13,7 @@ import { overlaps } from "../../models/documents/change-scope.ts";
 import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { changesFrom, nextNumber } from "../../models/documents/changes.ts";
 import type { RecentPart } from "../../models/documents/recent-parts.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { RowsLockedError } from "../../shard/spread.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { withoutQuotas } from "../links/own-shard.ts";
@@ -113,7 +113,7 @@ export class FirstWatch {
 
   /** Returns all replies, or undefined if a call fails or times out. */
   #replies<T>(calls: readonly Promise<T>[]): Promise<T[] | undefined> {
-    return within(
+    return awaitWithTimeout(
       this.#host.clock,
       REPLY_MS_MAX,
       Promise.all(calls).catch(() => undefined),

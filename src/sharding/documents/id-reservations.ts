@@ -8,7 +8,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
-import { pushTo } from "../../base/maps.ts";
+import { pushToMapList } from "../../base/maps.ts";
 
 /**
  * The state of a reserved _id. A number means that the shard with that number already has the _id.
@@ -63,7 +63,7 @@ export class IdReservation {
     const state = this.#states.get(row);
     if (state !== undefined) return state;
     this.#states.set(row, initial);
-    pushTo(this.#byRow, row, this);
+    pushToMapList(this.#byRow, row, this);
     return initial;
   }
 

@@ -6,7 +6,7 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { allApplied, partlyApplied } from "../../base/outcome.ts";
+import { awaitAllWrites, partlyAppliedError } from "../../base/outcome.ts";
 import { orderedKey } from "../../bson/ordered-key.ts";
 import { documentOf } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
@@ -64,7 +64,7 @@ export class IdListWrite<Name extends "update" | "delete"> {
       if (lists.flat().length === 0) must(lists[0]).push([]);
       await this.#writeAll(lists, 1).catch((error: unknown) => {
         if (isCronosError(error, "UNAVAILABLE")) throw lostResponseError();
-        throw this.#results.length > 0 ? partlyApplied(error) : error;
+        throw this.#results.length > 0 ? partlyAppliedError(error) : error;
       });
       return this.#results;
     });
@@ -87,7 +87,7 @@ export class IdListWrite<Name extends "update" | "delete"> {
       for (const ids of must(lists[at])) missing.push(await this.#writeOn(shard, ids));
       return missing.filter((ids) => ids.length > 0);
     });
-    for (const ids of (await allApplied(writes)).flat()) {
+    for (const ids of (await awaitAllWrites(writes)).flat()) {
       if (round === ROUNDS_MAX) throw keptMoving(this.#target.bucket.name);
       const found = await this.#list({
         filter: restrictFilterToIds(new Map(), ids),

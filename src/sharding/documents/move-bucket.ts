@@ -16,7 +16,7 @@ import { dropUnused, takeId } from "../../models/documents/catalog.ts";
 import { movedBucket } from "../../models/documents/placement-rules.ts";
 import { placementOf } from "../../models/documents/placement.ts";
 import type { BucketMove, Layout, MovePhase } from "../../models/documents/placement.ts";
-import { sleep, within } from "../../ports/sleep.ts";
+import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { executeWithoutQuotas } from "../links/own-shard.ts";
@@ -124,7 +124,7 @@ class BucketMoveSteps implements MoveSteps<readonly Bucket[]> {
     }
     await this.#enter("held");
     const drained = this.#reached([META_SHARD, ...links.others]);
-    if ((await within(clock, DRAIN_MS_MAX, drained)) !== undefined) return true;
+    if ((await awaitWithTimeout(clock, DRAIN_MS_MAX, drained)) !== undefined) return true;
     if (++this.#drains === DRAINS_MAX) {
       throw new CronosError("TIMEOUT", `Long writes to '${this.#name.name}' did not end`);
     }

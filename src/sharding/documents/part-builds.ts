@@ -4,7 +4,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { indexBuildProgress } from "../../engine/documents/index-definitions.ts";
 import type { Bucket } from "../../models/documents/bucket.ts";
 import { placementOf } from "../../models/documents/placement.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { BucketPartsHost } from "./part-server.ts";
 import { decodeWireReply, encodeWireReply } from "./wire.ts";
 
@@ -52,7 +52,7 @@ export class RemoteIndexBuilds {
     const others = placementOf(bucket).shards.filter((each) => each !== META_SHARD);
     const builds = others.map((each) => service.call(each, "build", indexId).then(decodeWireReply));
     const name = { namespaceId: bucket.namespaceId, name: bucket.name };
-    while ((await within(clock, PROGRESS_MS, Promise.all(builds))) === undefined) {
+    while ((await awaitWithTimeout(clock, PROGRESS_MS, Promise.all(builds))) === undefined) {
       const asked = others.map((each) => service.call(each, "progress", name, indexId));
       this.progress.set(
         indexId,

@@ -1,6 +1,6 @@
 /** Finds and reports duplicate _ids in a database whose shards are all open in this process. */
 import { CronosError } from "../../base/errors.ts";
-import { getOrCreate, pushTo } from "../../base/maps.ts";
+import { getOrCreate, pushToMapList } from "../../base/maps.ts";
 import { preparedKind, rowsWithPrefix } from "../../engine/layout/rows.ts";
 import { findDuplicateIds } from "../../models/documents/duplicate-ids.ts";
 import type { DuplicateId } from "../../models/documents/duplicate-ids.ts";
@@ -37,7 +37,7 @@ export function duplicateIdsError(
 ): CronosError {
   const byBucket = new Map<string, string[]>();
   for (const { namespace, bucket, id } of duplicates) {
-    pushTo(byBucket, `${namespace}.${bucket.name}`, id);
+    pushToMapList(byBucket, `${namespace}.${bucket.name}`, id);
   }
   const lists = Array.from(byBucket, ([name, ids]) => {
     const rest = ids.length > LISTED_MAX ? ` and ${ids.length - LISTED_MAX} more` : "";

@@ -1,6 +1,6 @@
 /** Runs a read on several parts of a bucket, so that it sees each document exactly once. */
 import { must } from "../../base/assert.ts";
-import { outcomeOf } from "../../base/outcome.ts";
+import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { Interruptions } from "../../engine/sessions/interruptions.ts";
 import { hasScatteredIds } from "../../models/documents/placement.ts";
@@ -50,7 +50,7 @@ export function readPartsConsistently<Name extends DocumentCallName>(
         );
       } catch (error) {
         must(routes.host.partSnapshots).dropOn(shards, id);
-        const isLost = isSnapshotLost(error) || outcomeOf(error) === "unknown";
+        const isLost = isSnapshotLost(error) || outcomeOfFailedCall(error) === "unknown";
         if (!isLost || tries === TRIES_MAX) throw error;
       }
     }

@@ -23,7 +23,7 @@ import type { WatchedScope } from "../../models/documents/change-scope.ts";
 import { isMovable } from "../../models/documents/placement-rules.ts";
 import { isOnlyOn, placementOf } from "../../models/documents/placement.ts";
 import type { Layout } from "../../models/documents/placement.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Operation } from "../../shard/operation.ts";
 import { BucketCopier } from "./bucket-copies.ts";
 import { BucketLoads } from "./bucket-loads.ts";
@@ -209,7 +209,7 @@ export class ShardedDocuments implements DocumentRouter {
   async cursorsElsewhere(): Promise<number> {
     const { links, catalog, clock } = this.#host;
     const asked = (catalog.wasSent ? links.others : []).map((other) => {
-      return within(
+      return awaitWithTimeout(
         clock,
         REPLY_MS_MAX,
         this.#service.call(other, "cursors").catch(() => 0),

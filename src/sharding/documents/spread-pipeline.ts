@@ -5,8 +5,8 @@
  * definitions.
  */
 import { must } from "../../base/assert.ts";
-import { SLOTS } from "../../base/crc16.ts";
-import { pushTo } from "../../base/maps.ts";
+import { SLOT_COUNT } from "../../base/crc16.ts";
+import { pushToMapList } from "../../base/maps.ts";
 import { readDocument } from "../../bson/read.ts";
 import { documentOf } from "../../bson/types.ts";
 import type { BsonArray, BsonDocument } from "../../bson/types.ts";
@@ -261,9 +261,10 @@ class CrossShardPipeline implements PipelineSources {
     await routes.route(context, callFor(documents), async (target) => {
       const layout = placementOf(target.bucket);
       checkMergeFields(layout, end);
-      const any = shardOfSlot(layout, this.#parts.random.below(SLOTS));
+      const any = shardOfSlot(layout, this.#parts.random.below(SLOT_COUNT));
       const shares = new Map<number, Buffer[]>([[any, []]]);
-      for (const each of documents) pushTo(shares, shardOfNewDocument(layout, each) ?? any, each);
+      for (const each of documents)
+        pushToMapList(shares, shardOfNewDocument(layout, each) ?? any, each);
       const send = () => [...shares].map(([to, share]) => routes.send(target, to, callFor(share)));
       return must((await routes.together(target, send))[0]);
     });

@@ -14,7 +14,7 @@
 import { assert, must } from "../../base/assert.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { outcomeOf } from "../../base/outcome.ts";
+import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import { findElement } from "../../bson/read.ts";
 import { shardDownError } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
@@ -188,7 +188,7 @@ class IdCheck implements IdUniquenessCheck {
       try {
         return await service.call(shard, "find", rows);
       } catch (error) {
-        if (outcomeOf(error) !== "unknown") throw error;
+        if (outcomeOfFailedCall(error) !== "unknown") throw error;
       }
     }
     throw shardDownError(shard);

@@ -2,8 +2,8 @@
 import { keyAfterPrefix } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { AllKeysApi, KeyPrefixScope } from "../../engine/keys/all-keys-api.ts";
-import type { KeySlice, ListedKey, Taking } from "../../models/keys/key-levels.ts";
-import { shortened } from "../../models/keys/rows.ts";
+import type { KeySlice, ListedKey, KeyScanDecision } from "../../models/keys/key-levels.ts";
+import { shortenLongName } from "../../models/keys/rows.ts";
 import type { WithCoordinator } from "./routed-keys.ts";
 import { countAcrossShards, sliceAcrossShards, withKeysLocked } from "./several-keys.ts";
 
@@ -18,7 +18,7 @@ export class AllKeys implements AllKeysApi {
 
   async slice(
     { namespace: name, prefix }: KeyPrefixScope,
-    { from, take }: { readonly from: Key; readonly take: (key: ListedKey) => Taking },
+    { from, take }: { readonly from: Key; readonly take: (key: ListedKey) => KeyScanDecision },
   ): Promise<KeySlice> {
     const request = { prefix, from, limit: SLICE_KEYS };
     const { keys, next } = await this.#run((each) => sliceAcrossShards(each, { name }, request));
@@ -26,7 +26,7 @@ export class AllKeys implements AllKeysApi {
     for (const [scanned, listed] of keys.entries()) {
       if (level !== undefined && listed.key.startsWith(level)) continue;
       const taking = take(listed);
-      if (taking === "stop") return { scanned, next: shortened(listed.key) };
+      if (taking === "stop") return { scanned, next: shortenLongName(listed.key) };
       level = taking === "taken" ? undefined : taking.level;
     }
     const isInLevel = level !== undefined && next?.startsWith(level) === true;

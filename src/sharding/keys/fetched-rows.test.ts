@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { keysFixture } from "../../../test/support/keys-fixture.ts";
 import { must } from "../../base/assert.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
-import { orUndefined } from "../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { pushElements } from "../../models/keys/lists/lists.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { elementsPrefixOfHeader, readRows } from "../transactions/key-rows.ts";
@@ -21,7 +21,7 @@ test("FetchedRows completes a long scan in either direction with few fetches", a
       return Array.from(view.range(prefix, keyAfterPrefix(prefix), { reverse }), String);
     };
     const rows = new FetchedRows(tip);
-    for (let fetches = 0; orUndefined(() => scan(rows)) === undefined; fetches++) {
+    for (let fetches = 0; tryOrUndefined(() => scan(rows)) === undefined; fetches++) {
       assert.ok(fetches < 5);
       const { names, others } = rows.takeMisses();
       for (const request of [...names, ...others.map(([, each]) => each)]) {

@@ -9,8 +9,13 @@ import { assert } from "../../base/assert.ts";
 import { CronosError } from "../../base/errors.ts";
 import { keyAfterPrefix, readKeyBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { ID_BYTES } from "../../models/keys/header.ts";
-import { elementKind, fieldKind, headerKind, keysPrefix } from "../../models/keys/rows.ts";
+import { COLLECTION_ID_BYTES } from "../../models/keys/header.ts";
+import {
+  elementRowPrefix,
+  fieldRowPrefix,
+  headerRowPrefix,
+  keysPrefix,
+} from "../../models/keys/rows.ts";
 import type { RangeOptions, ReadView, Row } from "../../store/base-tree.ts";
 import {
   rowReplyBytes,
@@ -23,7 +28,7 @@ import type { RowReply, RowRequest, RowSpan } from "../transactions/key-rows.ts"
 const FETCHED_BYTES_MAX = 256 * 1024 * 1024;
 const ROW_OVERHEAD_BYTES = 100;
 const SCAN_GROWTH = 8;
-const NAMESPACE_END = headerKind.length + 4;
+const NAMESPACE_END = headerRowPrefix.length + 4;
 const missedRange = new Error("The rows of this range are not fetched yet");
 
 /** The fetched field or element rows of one key, that is, all rows except its header. */
@@ -42,8 +47,8 @@ export interface MissedRows {
 
 /** The prefix that a field or element row shares with the other rows of its key. */
 export function bodyPrefix(row: Key): Key | undefined {
-  if (row.startsWith(elementKind)) return row.slice(0, NAMESPACE_END + ID_BYTES);
-  if (!row.startsWith(fieldKind)) return undefined;
+  if (row.startsWith(elementRowPrefix)) return row.slice(0, NAMESPACE_END + COLLECTION_ID_BYTES);
+  if (!row.startsWith(fieldRowPrefix)) return undefined;
   return row.slice(0, readKeyBytes(row, NAMESPACE_END).next);
 }
 
@@ -71,7 +76,7 @@ export class FetchedRows implements ReadView {
   get(row: Key): Uint8Array | undefined {
     if (!row.startsWith(keysPrefix)) return this.#local.get(row);
     if (this.#values.has(row)) return this.#values.get(row);
-    if (row.startsWith(headerKind)) this.#missedNames.add(row);
+    if (row.startsWith(headerRowPrefix)) this.#missedNames.add(row);
     const body = this.#bodyOf(row);
     if (body === undefined || spanAt(body, row, false) !== undefined) return undefined;
     const isFirst = !this.#missed.has(body);
@@ -86,7 +91,10 @@ export class FetchedRows implements ReadView {
 
   range(start: Key, end: Key | undefined, options: RangeOptions = {}): Iterable<Row> {
     if (!start.startsWith(keysPrefix)) return this.#local.range(start, end, options);
-    assert(end !== undefined && !start.startsWith(headerKind), "A scan must stay within one key");
+    assert(
+      end !== undefined && !start.startsWith(headerRowPrefix),
+      "A scan must stay within one key",
+    );
     const body = this.#bodyOf(start);
     return body === undefined ? [] : this.#scan(body, { start, end }, options);
   }

@@ -1,9 +1,9 @@
 /** Runs operations on keys that may be on several shards, through a coordinator. */
 import type { Key } from "../../base/key.ts";
-import { getOrCreate, pushTo } from "../../base/maps.ts";
+import { getOrCreate, pushToMapList } from "../../base/maps.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
-import { Keyspace, shortened } from "../../models/keys/rows.ts";
+import { Keyspace, shortenLongName } from "../../models/keys/rows.ts";
 import type { SessionNamespace } from "../../engine/common/session-namespace.ts";
 import { databaseId } from "../../models/namespaces/databases.ts";
 import type { StoredKeyRangeSet } from "../../shard/turns.ts";
@@ -55,8 +55,8 @@ export class LockPlan {
   addKeys(namespaceId: number, keys: Iterable<Key>, databases: readonly number[] = []): this {
     for (const key of keys) {
       const ofShard = this.addShard(this.#coordinator.ownerOf(key));
-      pushTo(ofShard, namespaceId, key);
-      for (const each of databases) pushTo(ofShard, databaseId(namespaceId, each), key);
+      pushToMapList(ofShard, namespaceId, key);
+      for (const each of databases) pushToMapList(ofShard, databaseId(namespaceId, each), key);
     }
     return this;
   }
@@ -180,7 +180,7 @@ export async function runPerShard<Item, Result>(
   const groups = new Map<number, Item[]>();
   for (const item of items) {
     const shard = coordinator.ownerOf(keyOf(item));
-    pushTo(groups, shard, item);
+    pushToMapList(groups, shard, item);
   }
   const parts = [...groups].map(async ([shard, own]) => {
     return { items: own, result: await part(shard, own) };
@@ -229,7 +229,9 @@ export async function sliceAcrossShards(
     : read());
   const [horizon] = slices.flatMap(({ next }) => next ?? []).sort();
   const placed = slices
-    .flatMap((slice) => slice.keys.map((listed) => ({ listed, place: shortened(listed.key) })))
+    .flatMap((slice) =>
+      slice.keys.map((listed) => ({ listed, place: shortenLongName(listed.key) })),
+    )
     .filter(({ place }) => horizon === undefined || place < horizon)
     .sort((a, b) => (a.place < b.place ? -1 : 1));
   const taken = placed.slice(0, request.limit).map(({ listed }) => listed);

@@ -11,7 +11,7 @@ import { keySlot } from "../../base/crc16.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { pushTo } from "../../base/maps.ts";
+import { pushToMapList } from "../../base/maps.ts";
 import { wasNotRun } from "../../base/outcome.ts";
 import { createPerShard } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
@@ -19,7 +19,7 @@ import type { KeyWait, KeyWaitRequest } from "../../engine/keys/key-waiters.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { headerType } from "../../models/keys/header.ts";
 import { findHeader } from "../../models/keys/keys.ts";
-import { sleep, within } from "../../ports/sleep.ts";
+import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
 import type { CoordinatorHost } from "../transactions/coordinator.ts";
 import { LockPlan } from "./several-keys.ts";
@@ -151,7 +151,7 @@ export class CrossShardWaits {
     wait.local?.cancel();
     wait.local = undefined;
     wait.watched = new Map();
-    for (const key of keys) pushTo(wait.watched, ownerOf(key), key);
+    for (const key of keys) pushToMapList(wait.watched, ownerOf(key), key);
     for (const shard of new Set([...wait.watched.keys(), ...before.keys()])) {
       if (JSON.stringify(before.get(shard)) === JSON.stringify(wait.watched.get(shard))) continue;
       if (before.has(shard)) this.#service.tell(shard, "unwatch", wait.id);
@@ -185,7 +185,7 @@ export class CrossShardWaits {
     session.enterNamespace(watcher.namespace);
     const offer = (key: Key): Promise<unknown> => {
       const answered = this.#service.call(from, "offer", id, key).catch(() => {});
-      return within(clock, OFFER_MS_MAX, answered);
+      return awaitWithTimeout(clock, OFFER_MS_MAX, answered);
     };
     const space = () => session.keys().space;
     const wait = keys.waiters.watch({ ...watcher, space, timeoutMs: Infinity }, offer);

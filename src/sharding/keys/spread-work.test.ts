@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
-import { elementKind } from "../../models/keys/rows.ts";
+import { elementRowPrefix } from "../../models/keys/rows.ts";
 import { rowReplyBytes } from "../transactions/key-rows.ts";
 import { FetchedRows } from "./fetched-rows.ts";
 
@@ -11,7 +11,7 @@ const members = Array.from({ length: 5_000 }, (_, n) => String(n).padStart(200, 
 function elementRows(all: SimulatedShards): number[] {
   return all.storages.map((_, shard) => {
     const { tip } = all.engine(shard).shardParts.shard;
-    return [...tip.range(elementKind, keyAfterPrefix(elementKind))].length;
+    return [...tip.range(elementRowPrefix, keyAfterPrefix(elementRowPrefix))].length;
   });
 }
 

@@ -12,17 +12,17 @@ import { shardTimeMs } from "../../base/ids.ts";
 import type { WallTimeMs } from "../../base/ids.ts";
 import { keyAfterPrefix, keyToBytes, keyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { pushTo } from "../../base/maps.ts";
+import { pushToMapList } from "../../base/maps.ts";
 import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import type { Session } from "../../engine/sessions/session.ts";
 import { collectionCount, writeCollectionBody } from "../../models/keys/header.ts";
 import {
   countPrefix,
   expiryPrefix,
-  headerKind,
-  isLong,
+  headerRowPrefix,
+  isLongName,
   readExpiryKey,
-  shortened,
+  shortenLongName,
 } from "../../models/keys/rows.ts";
 import { SeededRandom } from "../../ports/seeded-random.ts";
 import type { Operation } from "../../shard/operation.ts";
@@ -129,7 +129,7 @@ export class CrossShardWork {
     if (keys.length === 0) return;
     const { space } = this.#session.keys();
     for (const key of keys) {
-      if (isLong(key)) this.#longKeys.set(shortened(key), key);
+      if (isLongName(key)) this.#longKeys.set(shortenLongName(key), key);
       this.rows.get(space.header(key));
     }
   }
@@ -170,8 +170,9 @@ export class CrossShardWork {
     const { names, others } = this.rows.takeMisses();
     const byShard = new Map<number, RowRequest[]>();
     this.#guesses.clear();
-    for (const [shard, request] of others) pushTo(byShard, shard, request);
-    for (const name of names) for (const shard of this.#locate(name)) pushTo(byShard, shard, name);
+    for (const [shard, request] of others) pushToMapList(byShard, shard, request);
+    for (const name of names)
+      for (const shard of this.#locate(name)) pushToMapList(byShard, shard, name);
     await this.#onShards(byShard, (shard, requests) => this.#fetchFrom(shard, requests));
   }
 
@@ -185,7 +186,7 @@ export class CrossShardWork {
     const byShard = new Map<number, RowWrite[]>();
     const add = (...write: RowWrite): void => {
       const shard = this.#ownerOfRow(write[0]);
-      if (shard !== undefined) pushTo(byShard, shard, write);
+      if (shard !== undefined) pushToMapList(byShard, shard, write);
     };
     this.#writes.replayInto({ put: add, delete: add, deleteRange: (a, b) => add(a, must(b)) });
     this.#writes.clear();
@@ -204,7 +205,7 @@ export class CrossShardWork {
   #locate(name: Key): readonly number[] {
     const { map } = this.#coordinator;
     const { tail } = parseHeaderRowKey(name);
-    const key = isLong(tail) ? this.#longKeys.get(tail) : tail;
+    const key = isLongName(tail) ? this.#longKeys.get(tail) : tail;
     if (key === undefined) return map.shards;
     const slot = keySlot(keyToBytes(key));
     const owner = map.ownerOf(slot);
@@ -283,7 +284,7 @@ export class CrossShardWork {
     if (prefix !== undefined) return this.rows.shardOf(prefix) ?? this.#owners.get(prefix);
     if (!row.startsWith(expiryPrefix)) return must(this.#owners.get(row));
     const { namespaceId, tail } = readExpiryKey(row);
-    return must(this.#owners.get(headerKind + keyU32(namespaceId) + tail));
+    return must(this.#owners.get(headerRowPrefix + keyU32(namespaceId) + tail));
   }
 
   #use(shard: number) {
@@ -306,7 +307,7 @@ export class CrossShardWork {
 }
 
 function isHeaderRow(request: RowRequest): request is Key {
-  return typeof request === "string" && request.startsWith(headerKind);
+  return typeof request === "string" && request.startsWith(headerRowPrefix);
 }
 
 /**

@@ -11,7 +11,7 @@
  * has been restarted or upgraded since.
  */
 import { toCronosError } from "../../base/errors.ts";
-import { outcomeOf } from "../../base/outcome.ts";
+import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import type { Links } from "../../cluster/links.ts";
 import { ThrottledWarnings } from "../../engine/common/rare-warnings.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -76,7 +76,7 @@ export class BackgroundTasks {
       onFault(error);
       return new Promise((resolve) => this.#suspended.push(resolve));
     }
-    if (outcomeOf(error) !== "done" || code === "CONFLICT") this.#problems.delete(task);
+    if (outcomeOfFailedCall(error) !== "done" || code === "CONFLICT") this.#problems.delete(task);
     else {
       const problem = `${name} has failed and is retried: ${message}`;
       this.#problems.set(task, problem);

@@ -14,7 +14,7 @@ import type { Key } from "../../base/key.ts";
 import type { LinkHandshake, LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
@@ -98,7 +98,7 @@ export class LogEndGuard implements LinkHandshake {
       const end = this.#endFor(other);
       if (end !== undefined) await this.#service.call(other, "ended", end);
     });
-    await within(clock, REPORT_MS_MAX, Promise.allSettled(calls));
+    await awaitWithTimeout(clock, REPORT_MS_MAX, Promise.allSettled(calls));
   }
 
   greeting(other: number): Greeting {

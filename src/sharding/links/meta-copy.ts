@@ -16,8 +16,13 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { jsonValue } from "../../models/events/topics/rows.ts";
 import { removeAllKeys } from "../../models/keys/generic.ts";
 import { countPrefix, Keyspace } from "../../models/keys/rows.ts";
-import { baseId } from "../../models/namespaces/databases.ts";
-import { childKind, decodeNamespace, globalId, nextIdKey } from "../../models/namespaces/rows.ts";
+import { baseNamespaceId } from "../../models/namespaces/databases.ts";
+import {
+  childRowPrefix,
+  decodeNamespace,
+  globalNamespaceId,
+  nextIdKey,
+} from "../../models/namespaces/rows.ts";
 import type { Operation } from "../../shard/operation.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { AccessLogEntry } from "../../engine/auth/access-log.ts";
@@ -54,7 +59,7 @@ const prefixes: readonly Key[] = [
   limitsPrefix,
   loadedScriptsPrefix,
   nextIdKey,
-  childKind,
+  childRowPrefix,
   slotMapKey,
   reachedVersionKey,
 ];
@@ -194,7 +199,9 @@ export class MetaCopy {
   #receive(changes: readonly Change[]): void {
     const { shard, routes, namespaces } = this.#own;
     // One transaction can remove a namespace path and assign it to another namespace.
-    const isReplaced = changes.some(([key]) => key.startsWith(childKind) && shard.tip.get(key));
+    const isReplaced = changes.some(
+      ([key]) => key.startsWith(childRowPrefix) && shard.tip.get(key),
+    );
     try {
       for (let at = 0; at < changes.length; at += STEP_ROWS) {
         withoutQuotas(shard, () =>
@@ -215,7 +222,7 @@ export class MetaCopy {
     if (of(limitsPrefix).length > 0) this.#parts.limits.reload();
     for (const [, value] of of(slotMapKey)) routes.adopt(decodePlacement(value));
     if (isReplaced) namespaces.reload();
-    if (of(childKind).some(([, value]) => value === undefined)) this.#purgeSoon();
+    if (of(childRowPrefix).some(([, value]) => value === undefined)) this.#purgeSoon();
   }
 
   #refuse(state: string): void {
@@ -248,15 +255,15 @@ export class MetaCopy {
     void this.#own.tasks.retryUntilDone("Purging keys", () => {
       return shard.execute((tx) => {
         const known = new Set(
-          rowsWithPrefix(tx, childKind).map(([, row]) => decodeNamespace(row).id),
+          rowsWithPrefix(tx, childRowPrefix).map(([, row]) => decodeNamespace(row).id),
         );
         const nextId = nextNamespaceId(tx);
         for (const [tail] of rowsWithPrefix(tx, countPrefix)) {
           const space = new Keyspace(readKeyU32(tail, 0));
-          const id = baseId(space.namespaceId);
+          const id = baseNamespaceId(space.namespaceId);
           // Keep ids from `nextId` on: a transaction can write keys of a new namespace before the
           // namespace's row arrives.
-          if (id === globalId || id >= nextId || known.has(id)) continue;
+          if (id === globalNamespaceId || id >= nextId || known.has(id)) continue;
           if (this.behind !== undefined) return;
           removeAllKeys(tx, space);
         }

@@ -9,11 +9,11 @@
 import { keySlot } from "../../base/crc16.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { getOrCreate, pushTo } from "../../base/maps.ts";
+import { getOrCreate, pushToMapList } from "../../base/maps.ts";
 import { createPerShard } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
-import { baseId } from "../../models/namespaces/databases.ts";
-import { within } from "../../ports/sleep.ts";
+import { baseNamespaceId } from "../../models/namespaces/databases.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { LocalShard } from "./own-shard.ts";
 
 /**
@@ -98,12 +98,16 @@ export class NotificationHolds {
     const { links, routes, clock } = this.#own;
     const byShard = new Map<number, string[]>();
     for (const key of keys) {
-      pushTo(byShard, routes.map.ownerOf(keySlot(keyToBytes(key))), nameOf(namespaceId, key));
+      pushToMapList(
+        byShard,
+        routes.map.ownerOf(keySlot(keyToBytes(key))),
+        nameOf(namespaceId, key),
+      );
     }
     const waits = Array.from(byShard, ([shard, names]) => {
       if (shard === links.own) return this.#releasedHere(names);
       const asked = this.#ask(shard, () => this.#service.call(shard, "released", names));
-      return asked && within(clock, HOLD_MS_MAX, asked);
+      return asked && awaitWithTimeout(clock, HOLD_MS_MAX, asked);
     });
     return allOf(waits);
   }
@@ -116,7 +120,7 @@ export class NotificationHolds {
   async #hold(from: number, id: number, names: readonly string[]): Promise<void> {
     const releases = this.#releases[from];
     const released = new Promise<void>((resolve) => releases?.set(id, resolve));
-    const own = within(this.#own.clock, HOLD_MS_MAX, released);
+    const own = awaitWithTimeout(this.#own.clock, HOLD_MS_MAX, released);
     // A hold ends only after the earlier holds on its keys, which keeps each key's notifications in
     // order.
     const ended = Promise.all(new Set([own, ...names.map((name) => this.#held.get(name))]));
@@ -138,7 +142,7 @@ export class NotificationHolds {
  * namespace, because MOVE and COPY cross them.
  */
 function nameOf(namespaceId: number, key: Key): string {
-  return `${baseId(namespaceId)} ${key}`;
+  return `${baseNamespaceId(namespaceId)} ${key}`;
 }
 
 function allOf(waits: readonly (Promise<unknown> | undefined)[]): Promise<unknown> | undefined {

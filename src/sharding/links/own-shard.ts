@@ -3,7 +3,7 @@
  * quotas and create the errors of aborted transactions.
  */
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { notRunError, outcomeOf } from "../../base/outcome.ts";
+import { notRunError, outcomeOfFailedCall } from "../../base/outcome.ts";
 import type { Links } from "../../cluster/links.ts";
 import type { Log } from "../../log/log.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -89,7 +89,7 @@ export function abortToNotRun(error: unknown): unknown {
 }
 
 export function isOutcomeUnknown(error: unknown): boolean {
-  return outcomeOf(error) === "unknown";
+  return outcomeOfFailedCall(error) === "unknown";
 }
 
 /**

@@ -6,8 +6,8 @@
  */
 import { keyAfterPrefix, keyBytes, keyFromBytes, keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import type { FieldRow } from "../../models/keys/key-copies.ts";
-import { fieldKind, headerKind } from "../../models/keys/rows.ts";
+import type { ElementRow } from "../../models/keys/key-copies.ts";
+import { fieldRowPrefix, headerRowPrefix } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import type { Branch } from "../transactions/branch.ts";
@@ -17,7 +17,7 @@ import { incomingKeyKind, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
 interface Arriving {
   readonly name: Key;
-  readonly rows: readonly FieldRow[];
+  readonly rows: readonly ElementRow[];
   readonly prefix?: Key | undefined;
 }
 
@@ -91,6 +91,6 @@ export function incomingElementPrefixes(view: ReadView): Key[] {
 }
 
 function fieldsOf(name: Key): Key {
-  const keyAt = headerKind.length + 4;
-  return fieldKind + name.slice(headerKind.length, keyAt) + keyBytes(name.slice(keyAt));
+  const keyAt = headerRowPrefix.length + 4;
+  return fieldRowPrefix + name.slice(headerRowPrefix.length, keyAt) + keyBytes(name.slice(keyAt));
 }

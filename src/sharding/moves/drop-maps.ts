@@ -1,9 +1,13 @@
 /** Removes whole ordered maps from this shard, in steps. */
 import type { Key } from "../../base/key.ts";
-import { baseId } from "../../models/namespaces/databases.ts";
+import { baseNamespaceId } from "../../models/namespaces/databases.ts";
 import { nextNamespaceId } from "../../models/namespaces/namespaces.ts";
-import { childKind, decodeNamespace, globalId } from "../../models/namespaces/rows.ts";
-import { mapOfRow, mapOperations, ZSpace } from "../../models/zmap/rows.ts";
+import {
+  childRowPrefix,
+  decodeNamespace,
+  globalNamespaceId,
+} from "../../models/namespaces/rows.ts";
+import { namespaceIdOfMapRow, allMapRows, ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 import { executeWithoutQuotas } from "../links/own-shard.ts";
@@ -27,13 +31,13 @@ export async function dropMaps(
     for (let left = STEP_MAPS; left > 0; left--) {
       const id = firstNamespaceWithMap(shard.tip, from);
       if (id === undefined) return undefined;
-      const space = new ZSpace(id);
+      const space = new ZMapKeyspace(id);
       if (isDropped(id)) tx.deleteRange(space.start, space.end);
       from = space.end;
     }
     return from;
   };
-  for (let from: Key | undefined = mapOperations.start; from !== undefined;) {
+  for (let from: Key | undefined = allMapRows.start; from !== undefined;) {
     const start: Key = from;
     from = await executeWithoutQuotas(shard, (tx) => step(tx, start));
     if (from !== undefined) await new Promise<void>((resolve) => clock.soon(resolve));
@@ -44,19 +48,22 @@ export async function dropMaps(
 export async function dropPurgedMaps(parts: Parts): Promise<void> {
   const { tip } = parts.shard;
   if (firstNamespaceWithMap(tip) === undefined) return;
-  const known = new Set(rowsWithPrefix(tip, childKind).map(([, row]) => decodeNamespace(row).id));
+  const known = new Set(
+    rowsWithPrefix(tip, childRowPrefix).map(([, row]) => decodeNamespace(row).id),
+  );
   const nextId = nextNamespaceId(tip);
   // The purge could still be rolled back until it is durable.
   await parts.shard.tipDurable();
-  const isPurged = (id: number): boolean => id !== globalId && id < nextId && !known.has(id);
-  await dropMaps(parts, (id) => isPurged(baseId(id)));
+  const isPurged = (id: number): boolean =>
+    id !== globalNamespaceId && id < nextId && !known.has(id);
+  await dropMaps(parts, (id) => isPurged(baseNamespaceId(id)));
 }
 
 /** The id of the first namespace whose map has a row here. */
 export function firstNamespaceWithMap(
   view: ReadView,
-  from: Key = mapOperations.start,
+  from: Key = allMapRows.start,
 ): number | undefined {
-  const [first] = view.range(from, mapOperations.end, { limit: 1 });
-  return first && mapOfRow(first[0]);
+  const [first] = view.range(from, allMapRows.end, { limit: 1 });
+  return first && namespaceIdOfMapRow(first[0]);
 }

@@ -15,7 +15,7 @@ import { notRunError } from "../../base/outcome.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { jsonValue, readJson } from "../../models/events/topics/rows.ts";
-import { mapOfRow, mapOperations, ZSpace } from "../../models/zmap/rows.ts";
+import { namespaceIdOfMapRow, allMapRows, ZMapKeyspace } from "../../models/zmap/rows.ts";
 import { dropMaps } from "./drop-maps.ts";
 import { RowMover } from "./row-mover.ts";
 import type { IncomingCopy } from "./row-mover.ts";
@@ -85,7 +85,9 @@ export class OrderedMapMover {
       sweep: (_from, version) => this.#sweep(version),
     });
     routes.onChange(() => {
-      zmapWatches.wake((row) => routes.map.ownerOfMap(mapOfRow(row) as number) !== links.own);
+      zmapWatches.wake(
+        (row) => routes.map.ownerOfMap(namespaceIdOfMapRow(row) as number) !== links.own,
+      );
     });
   }
 
@@ -228,13 +230,13 @@ function moving(
 
 export function movingMapRows(isMoving: (namespaceId: number) => boolean): MovingRows {
   return {
-    ranges: [[mapOperations.start, mapOperations.end]],
+    ranges: [[allMapRows.start, allMapRows.end]],
     pieceRows: PIECE_ROWS,
     has: (row) => {
-      const id = mapOfRow(row);
+      const id = namespaceIdOfMapRow(row);
       return id !== undefined && isMoving(id);
     },
-    skip: (row) => new ZSpace(mapOfRow(row) as number).end,
+    skip: (row) => new ZMapKeyspace(namespaceIdOfMapRow(row) as number).end,
     partsOf: (deleted) => [deleted],
   };
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { SimulatedShards } from "../../../test/support/simulated-shards.ts";
 import { keyAfterPrefix } from "../../base/key.ts";
-import { elementKind, fieldKind } from "../../models/keys/rows.ts";
+import { elementRowPrefix, fieldRowPrefix } from "../../models/keys/rows.ts";
 import type { TestContext } from "node:test";
 import { incomingKeyKind, rowsWithPrefix } from "../../engine/layout/rows.ts";
 
@@ -23,7 +23,7 @@ test("KeyMover moves a large hash in steps, with its expiry and without notifica
     client.pipeline("CONFIG SET notify-keyspace-events KEAn", "HELLO 3", "PSUBSCRIBE *"),
   );
   await all.spreadOver(2);
-  assert.deepEqual([all.keyCounts(), rows(fieldKind), rows(incomingKeyKind)], [[0, 1], 30, 0]);
+  assert.deepEqual([all.keyCounts(), rows(fieldRowPrefix), rows(incomingKeyKind)], [[0, 1], 30, 0]);
   const [length, ttl] = await all.until(client.pipeline("HLEN a", "PTTL a"));
   assert.ok(length === "30" && Number(ttl) > 8_000_000);
   assert.deepEqual(client.pushes, []);
@@ -37,21 +37,21 @@ test("small keys do not wait while a large one moves", async (t) => {
   }
   await all.until(client.call("MSET 0{a} before {a}z after"));
   const moved = all.shards(0).spreadOver(2);
-  while (rows(fieldKind) === 0) await all.time.advance(1);
+  while (rows(fieldRowPrefix) === 0) await all.time.advance(1);
   const replies = await all.until(client.pipeline("GET 0{a}", "GET {a}z", "SET {a}new 1"));
   assert.match(replies.join(), /before.*after.*OK/);
-  assert.ok(rows(fieldKind) < 330);
+  assert.ok(rows(fieldRowPrefix) < 330);
   await all.until(moved);
-  assert.deepEqual([all.keyCounts(), rows(fieldKind)], [[0, 4], 330]);
+  assert.deepEqual([all.keyCounts(), rows(fieldRowPrefix)], [[0, 4], 330]);
 });
 
 for (const killed of [0, 1]) {
   test(`fields that were sent ahead are deleted when shard ${killed} is killed`, async (t) => {
     const { all, rows } = await withLargeHash(t);
     void all.shards(0).spreadOver(2);
-    while (rows(fieldKind) < 10) await all.time.advance(1);
+    while (rows(fieldRowPrefix) < 10) await all.time.advance(1);
     await all.restart(killed);
-    assert.deepEqual([rows(fieldKind), rows(incomingKeyKind)], [0, 0]);
+    assert.deepEqual([rows(fieldRowPrefix), rows(incomingKeyKind)], [0, 0]);
     assert.equal(await all.until(all.connect(1).call("HLEN a")), "30");
   });
 }
@@ -70,7 +70,7 @@ test("large collections move in pieces, also if their new owner is killed", asyn
   const reads = ["LRANGE {a}l 0 -1", "SMEMBERS {a}s", "ZRANGE {a}z 5 -1", "XRANGE {a}x - +"];
   const rowsOn = (shard: number): number => {
     const { tip } = all.engine(shard).shardParts.shard;
-    return [...tip.range(elementKind, keyAfterPrefix(elementKind))].length;
+    return [...tip.range(elementRowPrefix, keyAfterPrefix(elementRowPrefix))].length;
   };
   const before = await all.until(client.pipeline(...reads));
   const rows = rowsOn(0);

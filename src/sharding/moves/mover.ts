@@ -13,10 +13,10 @@ import { keyAfterPrefix, keyToBytes, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { headerKey } from "../../models/keys/header.ts";
-import { copyOf, fieldRows, replaceKey } from "../../models/keys/key-copies.ts";
-import type { FieldRow, KeyCopy } from "../../models/keys/key-copies.ts";
+import { readKeyCopy, readElementRows, replaceKey } from "../../models/keys/key-copies.ts";
+import type { ElementRow, KeyCopy } from "../../models/keys/key-copies.ts";
 import { elementsPrefix } from "../../models/keys/key-types.ts";
-import { fieldKind, headerKind, Keyspace } from "../../models/keys/rows.ts";
+import { fieldRowPrefix, headerRowPrefix, Keyspace } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { IncomingElements } from "./arriving-fields.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
@@ -41,7 +41,7 @@ interface Calls {
   fields(
     client: number,
     key: NamespacedKey,
-    ...rows: [rows: readonly FieldRow[], prefix?: Key]
+    ...rows: [rows: readonly ElementRow[], prefix?: Key]
   ): void;
   take(client: number, moved: readonly Moved[]): void;
 }
@@ -116,18 +116,18 @@ export class KeyMover {
     routes.check(version);
     // Transactions that were routed by the previous slot map may still add keys.
     await locks.whenReleased();
-    for (let from: Key | undefined = headerKind; from !== undefined;) {
+    for (let from: Key | undefined = headerRowPrefix; from !== undefined;) {
       routes.check(version);
       const { map } = routes;
       const byOwner = new Map<number, NamespacedKey[]>();
       const start: Key = from;
       from = undefined;
       let bytes = 0;
-      for (const [row, header] of shard.tip.range(start, fieldKind, { limit: SCAN_ROWS })) {
-        const key = headerKey(row.slice(headerKind.length + 4), header);
+      for (const [row, header] of shard.tip.range(start, fieldRowPrefix, { limit: SCAN_ROWS })) {
+        const key = headerKey(row.slice(headerRowPrefix.length + 4), header);
         const owner = map.ownerOf(keySlot(keyToBytes(key)));
         byOwner.set(owner, byOwner.get(owner) ?? []);
-        byOwner.get(owner)?.push([readKeyU32(row, headerKind.length), key]);
+        byOwner.get(owner)?.push([readKeyU32(row, headerRowPrefix.length), key]);
         from = `${row}\0`;
         if ((bytes += header.length) > STEP_BYTES) break;
       }
@@ -226,15 +226,15 @@ export class KeyMover {
     const { tip } = this.#host.shard;
     const space = new Keyspace(placed[0]);
     const key = placed[1];
-    const copy = copyOf(tip, space, { key, header, bytesMax: STEP_BYTES / 2 });
+    const copy = readKeyCopy(tip, space, { key, header, bytesMax: STEP_BYTES / 2 });
     const prefix = elementsPrefix(space, key, header);
     const last = { after: copy.fields.at(-1)?.[0], bytesMax: 1 };
-    if (!prefix || fieldRows(tip, prefix, last).length === 0) return [placed, copy, false];
+    if (!prefix || readElementRows(tip, prefix, last).length === 0) return [placed, copy, false];
     for (let rows = copy.fields; rows.length > 0;) {
       coordinator.use(owner, true);
       await this.#service.call(owner, "fields", coordinator.client, placed, rows, prefix);
       const next = { after: rows.at(-1)?.[0], bytesMax: STEP_BYTES / 2 };
-      rows = fieldRows(tip, prefix, next);
+      rows = readElementRows(tip, prefix, next);
     }
     return [placed, { header: copy.header, fields: [] }, true];
   }

@@ -29,7 +29,7 @@ import type {
   DetachConnection,
 } from "../../engine/open/leave-cluster.ts";
 import { storedShardCount } from "../../engine/layout/rows.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { StoppedShard } from "./stopped-shards.ts";
 
 /** The timeout for closing the connections, in case a server hangs. */
@@ -69,7 +69,7 @@ export async function alignShards(
     return await reachCut(connected, cut, { ...parts, inTime });
   } finally {
     const closing = connecting.map(async (each) => (await each).close());
-    await within(clock, CLOSE_MS_MAX, Promise.allSettled(closing));
+    await awaitWithTimeout(clock, CLOSE_MS_MAX, Promise.allSettled(closing));
   }
 }
 
@@ -127,7 +127,7 @@ function deadline({ clock, patienceMs }: AlignShardsParts): InTime {
   const end = clock.monotonic() + patienceMs;
   return async (answer) => {
     const leftMs = end - clock.monotonic();
-    const came = await within(
+    const came = await awaitWithTimeout(
       clock,
       Math.max(leftMs, 0),
       answer.then((value) => ({ value })),

@@ -2,7 +2,7 @@
  * Reports to clients which shards have their data, so that they can connect directly. An outdated
  * reply only costs a forwarded call.
  */
-import { orUndefined } from "../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Documents } from "../../engine/documents/documents.ts";
 import { NO_OWNER } from "../../engine/parts/shard-locations.ts";
@@ -47,7 +47,7 @@ export function shardLocator(parts: LocatorParts): ShardLocator {
 
 function ownerOf(parts: LocatorParts, [kind, namespace, name]: LocateTarget): number {
   const { namespaces, shard, routes, topics } = parts;
-  const id = orUndefined(() => namespaces.find(shard.tip, namespace).id);
+  const id = tryOrUndefined(() => namespaces.find(shard.tip, namespace).id);
   if (id === undefined) return NO_OWNER;
   if (kind === "map") return routes.map.ownerOfMap(id);
   if (kind === "bucket") {
@@ -68,7 +68,8 @@ function layoutOf(
     shard: { tip },
     documents,
   } = parts;
-  const id = kind === "bucket" ? orUndefined(() => namespaces.find(tip, namespace).id) : undefined;
+  const id =
+    kind === "bucket" ? tryOrUndefined(() => namespaces.find(tip, namespace).id) : undefined;
   if (id === undefined) return undefined;
   const { catalog } = documents.shardParts.parts.buckets;
   const { shards, key } = placementOf(catalog.find(tip, id, name) ?? {});

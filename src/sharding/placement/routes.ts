@@ -10,7 +10,7 @@ import type { CronosError } from "../../base/errors.ts";
 import { notRunError } from "../../base/outcome.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { ShardPlacement } from "../../engine/layout/placement.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 
 /** The timeouts for commands in flight to finish, and for held commands to get the new map. */
 const DRAIN_MS_MAX = 500;
@@ -82,7 +82,11 @@ export class SlotRoutes {
 
   async #drain(): Promise<void> {
     if (this.#inFlight === 0) return;
-    await within(this.#clock, DRAIN_MS_MAX, new Promise<void>((done) => this.#drained.push(done)));
+    await awaitWithTimeout(
+      this.#clock,
+      DRAIN_MS_MAX,
+      new Promise<void>((done) => this.#drained.push(done)),
+    );
   }
 
   adopt(map: ShardPlacement): void {

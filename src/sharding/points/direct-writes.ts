@@ -12,7 +12,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { must } from "../../base/assert.ts";
-import { allApplied } from "../../base/outcome.ts";
+import { awaitAllWrites } from "../../base/outcome.ts";
 import type { Links, LinkService } from "../../cluster/links.ts";
 import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
@@ -231,7 +231,7 @@ class BodyReader {
       const own = parts.flatMap(([owner, batch]) => (owner === shard ? [batch] : []));
       return own.length === 0 ? undefined : points.call(shard, "store", own);
     });
-    await allApplied(stores.filter((store) => store !== undefined));
+    await awaitAllWrites(stores.filter((store) => store !== undefined));
     return { read: source.report.read, stored: source.report.stored };
   }
 }

@@ -3,7 +3,7 @@
  * ids stay valid when partitions move. The meta shard creates these groups; the topic's shards
  * never do so themselves.
  */
-import { allApplied } from "../../base/outcome.ts";
+import { awaitAllWrites } from "../../base/outcome.ts";
 import { checkWellFormed } from "../../base/well-formed.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
@@ -87,7 +87,7 @@ export class DividedGroups {
       const put = shardsOfTopic(topic).map((shard) => {
         return this.#parts.topicParts.call(shard, "putGroup", topic.id, name, group);
       });
-      await allApplied(put);
+      await awaitAllWrites(put);
       this.#agreed.set(topic, (this.#agreed.get(topic) ?? new Set()).add(name));
     });
   }

@@ -1,7 +1,7 @@
 /** Runs calls of the events API on the shards of a divided topic, and merges their results. */
 import { keyFromBytes, keyToBytes } from "../../base/key.ts";
-import { pushTo } from "../../base/maps.ts";
-import { allApplied, failInPart } from "../../base/outcome.ts";
+import { pushToMapList } from "../../base/maps.ts";
+import { awaitAllWrites, throwPartlyApplied } from "../../base/outcome.ts";
 import type { Links, LinkService } from "../../cluster/links.ts";
 import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
 import { eventOperation } from "../../engine/operations/event-operations.ts";
@@ -131,7 +131,7 @@ export class DividedTopic {
   async createGroup(...args: TopicCallArguments<"createGroup">) {
     checkGroupJoinable(args[0], this.#topic.ref);
     await this.#parts.groups.ensure(this.#topic, args[0]);
-    return (await this.#all("createGroup", args).catch(failInPart)).reduce(mergeGroupInfo);
+    return (await this.#all("createGroup", args).catch(throwPartlyApplied)).reduce(mergeGroupInfo);
   }
 
   async deleteGroup(...args: TopicCallArguments<"deleteGroup">) {
@@ -148,8 +148,8 @@ export class DividedTopic {
       if (known.has(name)) await groups.checkReached(this.#topic, offset as number);
     }
     const sought = await this.#all("seekGroup", args, partition);
-    await groups.moved(this.#topic, name).catch(failInPart);
-    const all = await this.listGroups(this.#topic.name).catch(failInPart);
+    await groups.moved(this.#topic, name).catch(throwPartlyApplied);
+    const all = await this.listGroups(this.#topic.name).catch(throwPartlyApplied);
     return all.find(({ group }) => group === name) ?? sought.reduce(mergeGroupInfo);
   }
 
@@ -184,7 +184,7 @@ export class DividedTopic {
     const asked = shardsOfTopic(this.#topic, partition).map((each) =>
       this.#parts.on(each, name, args),
     );
-    return eventOperation(name).writes(args) ? allApplied(asked) : allSettledOrThrow(asked);
+    return eventOperation(name).writes(args) ? awaitAllWrites(asked) : allSettledOrThrow(asked);
   }
 
   #ensureGroup(name: string): Promise<void> {
@@ -210,7 +210,9 @@ export class DividedTopic {
       const own = places?.get(shard);
       return change(shard, own === undefined ? selector : { ...selector, ids: own });
     });
-    const sums = (await allApplied(asked)).reduce((sum, each) => sumFields(sum, [each], changes));
+    const sums = (await awaitAllWrites(asked)).reduce((sum, each) =>
+      sumFields(sum, [each], changes),
+    );
     // The earlier release cannot name its unknown ids: assume that only one shard has an id.
     return { ...sums, unknown: unknown ?? Math.max(0, sums.unknown - repeats) };
   }
@@ -269,7 +271,7 @@ export class DividedTopic {
     const places = new Map<number, string[]>();
     for (const [at, id] of ids.entries()) {
       for (const shard of shards[at]?.length ? shards[at] : shardsOfTopic(topic)) {
-        pushTo(places, shard, id);
+        pushToMapList(places, shard, id);
       }
     }
     return places;

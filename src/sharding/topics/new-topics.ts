@@ -8,12 +8,12 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
-import { orUndefined } from "../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { namespaceOf } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import type { Topic, TopicSettings } from "../../models/events/topics/topic.ts";
-import { sleep, within } from "../../ports/sleep.ts";
+import { sleep, awaitWithTimeout } from "../../ports/sleep.ts";
 import type { LocalShard } from "../links/own-shard.ts";
 import type { LoadBalancer } from "../placement/load-balancer.ts";
 import type { TopicLocations } from "./shared-places.ts";
@@ -105,7 +105,7 @@ export class NewTopicPlacer {
       const isRemoved = host.namespaces.pathOf(namespaceOf(ref)) === undefined;
       if (isRemoved || !isNewTopic(model.catalog.find(ref))) continue;
       // Errors are ignored, because the caller's next step fails in the same way and reports them.
-      orUndefined(() => this.#create(ref, settings));
+      tryOrUndefined(() => this.#create(ref, settings));
     }
     await this.settled(refs);
   }
@@ -119,7 +119,7 @@ export class NewTopicPlacer {
     const ids = refs.flatMap((ref) => model.catalog.find(ref)?.id ?? []);
     const moves = ids.flatMap((id) => this.#place(id) ?? []);
     await Promise.all(ids.flatMap((id) => routes.creating.get(id) ?? []));
-    if (moves.length > 0) await within(clock, WAIT_MS_MAX, Promise.all(moves));
+    if (moves.length > 0) await awaitWithTimeout(clock, WAIT_MS_MAX, Promise.all(moves));
   }
 
   /**

@@ -11,7 +11,7 @@ import { GLOBAL_TOPIC_NAMESPACE_ID } from "../../models/events/messages/topic-re
 import { lastOutboxKey } from "../../models/events/results/outbox.ts";
 import type { OutboxMessage } from "../../models/events/results/outbox.ts";
 import { outboxPrefix, prefixEnd, readJson } from "../../models/events/topics/rows.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { DiscoveredLocks } from "../keys/found-locks.ts";
 import { LockPlan } from "../keys/several-keys.ts";
 import { Coordinator } from "../transactions/coordinator.ts";
@@ -71,7 +71,7 @@ export class OutboxSender {
    */
   async catchUp(): Promise<void> {
     const { clock, links } = this.#parts;
-    await within(
+    await awaitWithTimeout(
       clock,
       CATCH_UP_MS_MAX,
       this.#flushOn(links.others).catch(() => {}),

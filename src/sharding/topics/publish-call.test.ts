@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesField } from "../../base/protobuf.ts";
+import { encodeBytesField } from "../../base/protobuf.ts";
 import {
   eventsOfPublish,
   mergePublishParts,
@@ -12,10 +12,13 @@ import type { PublishCall } from "./publish-call.ts";
 const topics = ["a", "a", "b", undefined, "a", "ab"];
 const events = topics.map((topic, at) => {
   if (topic === undefined) return Buffer.from([0xff]);
-  return Buffer.concat([bytesField(4, topic), bytesField(3, "x".repeat(70 * at))]);
+  return Buffer.concat([encodeBytesField(4, topic), encodeBytesField(3, "x".repeat(70 * at))]);
 });
 const batchOf = (own: readonly Buffer[]): PublishCall => {
-  const bytes = Buffer.concat([Buffer.from([0x10, 1]), ...own.map((each) => bytesField(1, each))]);
+  const bytes = Buffer.concat([
+    Buffer.from([0x10, 1]),
+    ...own.map((each) => encodeBytesField(1, each)),
+  ]);
   return { call: "publishBatchEncoded", args: [bytes, undefined] };
 };
 
@@ -23,7 +26,9 @@ test("the topics of a request are found in events and in their bytes", () => {
   assert.deepEqual(topicsOfPublish(batchOf(events)), ["a", "b", "", "ab"]);
   const objects = ["a", "b", "a"].map((topic) => ({ topic, id: "1", payload: "x" }));
   assert.deepEqual(topicsOfPublish({ call: "publishBatch", args: [objects] }), ["a", "b"]);
-  assert.deepEqual(topicsOfPublish({ call: "publishEncoded", args: [bytesField(4, "ä")] }), ["ä"]);
+  assert.deepEqual(topicsOfPublish({ call: "publishEncoded", args: [encodeBytesField(4, "ä")] }), [
+    "ä",
+  ]);
   assert.throws(() =>
     topicsOfPublish({ call: "publishBatchEncoded", args: [Buffer.from([0xff])] }),
   );

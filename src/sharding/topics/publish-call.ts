@@ -1,7 +1,7 @@
 /** Represents any kind of publish request as plain data, and splits it among shards. */
 import { asBuffer } from "../../base/as-buffer.ts";
-import { pushTo } from "../../base/maps.ts";
-import { allApplied } from "../../base/outcome.ts";
+import { pushToMapList } from "../../base/maps.ts";
+import { awaitAllWrites } from "../../base/outcome.ts";
 import { encodePublishOptions, isReplacing } from "../../engine/events/publish-options.ts";
 import { EventList } from "../../models/events/messages/event-list.ts";
 import { FieldReader } from "../../models/events/messages/field-reader.ts";
@@ -107,7 +107,7 @@ export function splitPublish<Target>(
 ): PublishPart<Target>[] {
   const all = new Map<Target, number[]>();
   for (const [at, target] of targets.entries()) {
-    pushTo(all, target, at);
+    pushToMapList(all, target, at);
   }
   return Array.from(all, ([target, positions]) => {
     const part = all.size === 1 ? request : cut(request, events, positions);
@@ -151,6 +151,6 @@ export async function mergePublishParts(
 ): Promise<AnyPublishReceipt> {
   const [only, other] = sent;
   if (only !== undefined && other === undefined) return only;
-  const receipts = (await allApplied(sent)) as BatchReceipt[];
+  const receipts = (await awaitAllWrites(sent)) as BatchReceipt[];
   return joinReceipts(receipts, (share, index) => shares[share]?.positions[index] ?? 0);
 }

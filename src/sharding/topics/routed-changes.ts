@@ -9,7 +9,7 @@
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
-import { pushTo } from "../../base/maps.ts";
+import { pushToMapList } from "../../base/maps.ts";
 import { unknownOutcomeError } from "../../base/outcome.ts";
 import { RESTART_MS_MAX } from "../../cluster/links.ts";
 import type { LinkService } from "../../cluster/links.ts";
@@ -22,7 +22,7 @@ import { unverifiedDeliveryOrigin } from "../../models/events/groups/delivery-id
 import { topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
 import { batchKeys } from "../../models/events/results/batch-rows.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { activeTrace } from "../../ports/trace-context.ts";
 import { invalidWriteError } from "../../shard/operation.ts";
 import type { DiscoveredLocks } from "../keys/found-locks.ts";
@@ -242,7 +242,8 @@ export class RoutedChanges implements DeferredChanges {
   async #results(): Promise<void> {
     const { clock, links } = this.#parts;
     for (const { shard, link, heard } of this.#awaited) {
-      if (await within(clock, links.to(shard) === link ? RESTART_MS_MAX : 0, heard)) continue;
+      if (await awaitWithTimeout(clock, links.to(shard) === link ? RESTART_MS_MAX : 0, heard))
+        continue;
       const text = `Transaction was committed, but shard ${shard} did not send its results`;
       throw unknownOutcomeError(text);
     }
@@ -260,7 +261,7 @@ export class RoutedChanges implements DeferredChanges {
       if (parts === undefined || (isForeseen && parts.length !== results.size)) return undefined;
       for (const [shard, change] of parts) {
         const own = isForeseen ? { ...change, foreseen: results.get(shard) ?? {} } : change;
-        pushTo(shares, shard, [added, own]);
+        pushToMapList(shares, shard, [added, own]);
       }
     }
     return shares;

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { TopicShards } from "../../../test/support/spread-topics.ts";
-import { bytesField, varintField } from "../../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 
 test("an encoded batch is split among the shards, with its options", async (t) => {
   const world = await TopicShards.start(t);
@@ -9,12 +9,12 @@ test("an encoded batch is split among the shards, with its options", async (t) =
   await world.create("b", 2);
   const event = (topic: string, id: string): Buffer => {
     const fields = [
-      bytesField(1, id),
-      varintField(2, 4e12),
-      bytesField(3, "x"),
-      bytesField(4, topic),
+      encodeBytesField(1, id),
+      encodeVarintField(2, 4e12),
+      encodeBytesField(3, "x"),
+      encodeBytesField(4, topic),
     ];
-    return bytesField(1, Buffer.concat(fields));
+    return encodeBytesField(1, Buffer.concat(fields));
   };
   const batch = [
     event("a", "1"),
@@ -28,7 +28,9 @@ test("an encoded batch is split among the shards, with its options", async (t) =
     [first.published, first.duplicates, first.errors.map(({ index }) => index)],
     [3, 1, [2]],
   );
-  const again = world.events.publishBatchEncoded(Buffer.concat([...batch, varintField(2, 1)]));
+  const again = world.events.publishBatchEncoded(
+    Buffer.concat([...batch, encodeVarintField(2, 1)]),
+  );
   assert.equal((await world.done(again)).published, 4);
   assert.deepEqual(world.blockCounts(), [2, 2, 2]);
 

@@ -1,5 +1,5 @@
 /** Implements the event operations that need custom routing on the meta shard. */
-import { allApplied } from "../../base/outcome.ts";
+import { awaitAllWrites } from "../../base/outcome.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { awaitResult, endsResultWait } from "../../engine/events/await-result.ts";
 import type { EventsService } from "../../engine/events/events-service.ts";
@@ -265,7 +265,7 @@ export class RoutedEvents extends DirectEvents {
         );
       });
       const own = this.on(META_SHARD, name, args);
-      if (name === "runRetention") await allApplied([own, ...others]);
+      if (name === "runRetention") await awaitAllWrites([own, ...others]);
       return Promise.all([own, Promise.all(others)]);
     });
   }

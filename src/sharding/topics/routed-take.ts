@@ -1,5 +1,5 @@
 /** Takes events of a topic on any shards. */
-import { outcomeOf } from "../../base/outcome.ts";
+import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import type { EncodedDelivery } from "../../engine/events/encoded-events.ts";
 import { TAKE_BYTES } from "../../engine/events/event-take.ts";
 import type { EncodedPoll, TakeOptions } from "../../engine/events/event-take.ts";
@@ -120,7 +120,7 @@ class RoutedTake implements EncodedPoll {
     } catch (error) {
       // A move does not wait for a take, and may overtake it on another link.
       const isHeld = routes.held(places.find(namespaceId, options.topic)?.id ?? 0) !== undefined;
-      const isRefused = outcomeOf(error) === "moved";
+      const isRefused = outcomeOfFailedCall(error) === "moved";
       if (isRefused && (isHeld || places.version !== version)) return undefined;
       const isUnknown = places.find(namespaceId, options.topic) === undefined;
       const ref = topicRef(namespaceId, options.topic);

@@ -5,12 +5,12 @@
  *
  * A process that has missed an update is refused by the shard that it calls: see topicMovedError().
  */
-import { outcomeOf } from "../../base/outcome.ts";
+import { outcomeOfFailedCall } from "../../base/outcome.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { topicRefName, namespaceOf, topicRef } from "../../models/events/messages/topic-ref.ts";
 import type { TopicRef } from "../../models/events/messages/topic-ref.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { TopicParts } from "./topic-parts.ts";
 import { locationOfTopic, shardsOfTopic } from "./topic-place.ts";
 import type { TopicLocation } from "./topic-place.ts";
@@ -142,7 +142,7 @@ export class TopicLocations {
    * on another shard.
    */
   async wasCreated(ref: TopicRef, error: unknown): Promise<boolean> {
-    const isRefused = outcomeOf(error) === "moved";
+    const isRefused = outcomeOfFailedCall(error) === "moved";
     if (!isRefused || this.isUpgrading) return false;
     await this.#service.call(META_SHARD, "announced", ref);
     return this.find(namespaceOf(ref), topicRefName(ref)) !== undefined;
@@ -174,7 +174,7 @@ export class TopicLocations {
     const { links, clock } = this.#parts;
     const others = links.others.map((other) => this.#service.call(other, "drained", topicId));
     const own = this.#routes.drained(topicId);
-    await Promise.all([own, within(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
+    await Promise.all([own, awaitWithTimeout(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
   }
 
   /**
@@ -185,7 +185,7 @@ export class TopicLocations {
     const { links, clock } = this.#parts;
     const others = links.others.map((other) => this.#service.call(other, "rejoin", shards));
     const own = this.#routes.runAhead();
-    await Promise.all([own, within(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
+    await Promise.all([own, awaitWithTimeout(clock, DRAIN_MS_MAX, Promise.allSettled(others))]);
   }
 
   #sendAll(other: number): void {

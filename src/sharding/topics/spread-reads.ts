@@ -32,7 +32,7 @@ import type {
   LocalTopicReads,
   TopicReads,
 } from "../../engine/monitor/topic-reads.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import {
   mergeDeadLetterErrors,
   mergeByKey,
@@ -218,7 +218,9 @@ export class ShardedTopicReads implements TopicReads, RemoteMonitorCalls {
   async points(time: number) {
     const { routes, clock } = this.#parts;
     const read = routes.others.map((shard) => {
-      return within(clock, POINTS_MS_MAX, this.#read(shard, "points", time)).catch(() => undefined);
+      return awaitWithTimeout(clock, POINTS_MS_MAX, this.#read(shard, "points", time)).catch(
+        () => undefined,
+      );
     });
     return (await Promise.all(read)).flatMap((points) => points ?? []);
   }

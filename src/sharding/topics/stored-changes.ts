@@ -2,7 +2,7 @@
  * Encodes the event changes that a prepared transaction stores, as JSON with payloads in base64.
  */
 import { isBytes } from "../../base/any-realm.ts";
-import { textOfNumber } from "../../base/number-text.ts";
+import { stringifyIfNumber } from "../../base/number-text.ts";
 import type { AnyEventInput } from "../../engine/events/publish-api.ts";
 import { readJson } from "../../models/events/topics/rows.ts";
 import type { ChangeResult, ShardChange } from "./topic-change.ts";
@@ -27,7 +27,7 @@ type Payload = AnyEventInput["payload"];
 
 export function encodeChanges(stored: StoredChanges): Buffer {
   const plain = withPayloads(stored, (payload) => {
-    const bytes = isBytes(payload) ? Buffer.from(payload) : Buffer.from(textOfNumber(payload));
+    const bytes = isBytes(payload) ? Buffer.from(payload) : Buffer.from(stringifyIfNumber(payload));
     return bytes.toString("base64");
   });
   const withBigints = (_: string, each: unknown) => (typeof each === "bigint" ? `${each}` : each);

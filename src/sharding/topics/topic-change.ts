@@ -4,7 +4,7 @@
  */
 import { must } from "../../base/assert.ts";
 import type { CronosError } from "../../base/errors.ts";
-import { pushTo } from "../../base/maps.ts";
+import { pushToMapList } from "../../base/maps.ts";
 import type { Actor } from "../../engine/auth/change-log.ts";
 import type { PublishReceipt } from "../../engine/events/events-api.ts";
 import { routedEventsScope } from "../../engine/events/events-scope.ts";
@@ -153,7 +153,7 @@ export function batchChanges(
   { namespaceId, number, now }: Record<"namespaceId" | "number" | "now", number>,
 ): TopicChange[] {
   const byTopic = new Map<string, number[]>();
-  for (const [index, { topic }] of children.entries()) pushTo(byTopic, topic, index);
+  for (const [index, { topic }] of children.entries()) pushToMapList(byTopic, topic, index);
   const parts = Array.from(byTopic, ([topic, indexes]): TopicChange => {
     const events = indexes.map((index) => must(children[index]));
     return { kind: "children", namespaceId, topic, number, events, indexes };

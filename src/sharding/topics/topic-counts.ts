@@ -3,7 +3,7 @@
  * so that its backlog does not seem to vanish.
  */
 import type { EventCounts } from "../../engine/events/event-counts.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { sumFields } from "./join-parts.ts";
 import { perShardCountNames } from "./routed-events.ts";
 import type { TopicCalls } from "./topic-calls.ts";
@@ -29,7 +29,9 @@ export class TopicCounts {
   readonly read = async (): Promise<EventCounts> => {
     const { clock, events, routes, calls } = this.#parts;
     const answers = routes.others.map(async (shard) => {
-      const counts = await within(clock, COUNTS_MS_MAX, calls.counts(shard)).catch(() => {});
+      const counts = await awaitWithTimeout(clock, COUNTS_MS_MAX, calls.counts(shard)).catch(
+        () => {},
+      );
       if (counts !== undefined) this.#last.set(shard, counts);
       return this.#last.get(shard);
     });

@@ -3,7 +3,7 @@ import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { EngineCounter, EngineMetrics, EngineTiming } from "../../engine/common/metrics.ts";
 import type { Timer } from "../../ports/clock.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import { whyIndivisible } from "./topic-copies.ts";
 import type { TopicParts } from "./topic-parts.ts";
 
@@ -102,7 +102,7 @@ export class TopicLoads {
     const { clock, links } = this.#parts;
     const collect = async (): Promise<void> => {
       const reports = [META_SHARD, ...links.others].map((shard) => this.#collect(shard));
-      await within(clock, REPLY_MS_MAX, Promise.allSettled(reports));
+      await awaitWithTimeout(clock, REPLY_MS_MAX, Promise.allSettled(reports));
       if (!links.isClosed) this.#collectLater();
     };
     this.#timer = clock.after(REPORT_MS, () => void collect());

@@ -14,7 +14,7 @@ import { META_SHARD } from "../../cluster/slot-map.ts";
 import { deleteTopicRows } from "../../models/events/topics/catalog.ts";
 import type { Topic, TopicRow } from "../../models/events/topics/topic.ts";
 import { databaseId } from "../../engine/common/database-id.ts";
-import { within } from "../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../ports/sleep.ts";
 import type { BackgroundTasks } from "../links/background-tasks.ts";
 import { runMove } from "../moves/run-move.ts";
 import { isRemoteTopic } from "./shared-places.ts";
@@ -201,7 +201,7 @@ export class TopicMover {
     const { clock, places, copies } = this.#parts;
     const times = new Map(this.#times);
     this.#times.clear();
-    await within(clock, DRAIN_MS.needed, places.rejoined([from, to]));
+    await awaitWithTimeout(clock, DRAIN_MS.needed, places.rejoined([from, to]));
     if (times.size > 0)
       for (const each of [from, to]) copies.service.tell(each, "giveTimes", times);
     places.hold(undefined);
@@ -241,7 +241,8 @@ export class TopicMover {
     if (!isNeeded && (quiet.includes(false) || routes.readers.has(topicId))) throw inUse();
     places.hold([topicId, "all"]);
     const drained = places.drained(topicId).then(() => true);
-    if (!(await within(clock, DRAIN_MS[isNeeded ? "needed" : "optional"], drained))) throw inUse();
+    if (!(await awaitWithTimeout(clock, DRAIN_MS[isNeeded ? "needed" : "optional"], drained)))
+      throw inUse();
     check();
     for (const shard of shards) {
       const times = await copies.service.call(shard, "close", topicId);

@@ -1,5 +1,5 @@
 /** Describes a topic's location: one shard, or a shard for each partition if it is divided. */
-import { pushTo } from "../../base/maps.ts";
+import { pushToMapList } from "../../base/maps.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { Topic } from "../../models/events/topics/topic.ts";
 
@@ -54,7 +54,7 @@ export function topicsByShard<Place extends TopicLocation>(
   const shards = new Map<number, Place[]>();
   for (const topic of topics) {
     for (const shard of shardsOfTopic(topic)) {
-      pushTo(shards, shard, topic);
+      pushToMapList(shards, shard, topic);
     }
   }
   return shards;

@@ -11,7 +11,7 @@
  *      holds its rows until it finishes.
  */
 import { must } from "../../base/assert.ts";
-import { pushTo } from "../../base/maps.ts";
+import { pushToMapList } from "../../base/maps.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import { allSettledOrThrow } from "../../engine/common/all-ended.ts";
@@ -138,7 +138,7 @@ export class ConsistentSnapshots {
 
   async #complete(round: number, taken: Taken): Promise<readonly number[]> {
     const byDecider = new Map<number, string[]>();
-    for (const [id, decider] of [...taken.values()].flat()) pushTo(byDecider, decider, id);
+    for (const [id, decider] of [...taken.values()].flat()) pushToMapList(byDecider, decider, id);
     if ([...byDecider.keys()].some((decider) => !taken.has(decider))) return [];
     const asked = Array.from(byDecider, ([decider, ids]) => {
       return this.#service.call(decider, "committed", round, ids);

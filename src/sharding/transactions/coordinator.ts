@@ -7,7 +7,7 @@ import { keySlot } from "../../base/crc16.ts";
 import { toCronosError } from "../../base/errors.ts";
 import { keyToBytes } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
-import { orUndefined } from "../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { LinkService } from "../../cluster/links.ts";
 import { META_SHARD } from "../../cluster/slot-map.ts";
 import type { CommitOutcome } from "../../models/commits/commit-tokens.ts";
@@ -164,7 +164,7 @@ export class Coordinator implements TransactionControl {
 
   /** Returns a namespace's id, or undefined if it does not exist. */
   idOf(namespace: string): number | undefined {
-    return orUndefined(() => this.branch.session.findNamespace(namespace).id);
+    return tryOrUndefined(() => this.branch.session.findNamespace(namespace).id);
   }
 
   /**

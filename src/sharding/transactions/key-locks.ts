@@ -9,7 +9,7 @@
  */
 import { assert } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
-import { pushTo } from "../../base/maps.ts";
+import { pushToMapList } from "../../base/maps.ts";
 import type { Operation } from "../../shard/operation.ts";
 import { RowsLockedError } from "../../shard/spread.ts";
 import { LockNames } from "./lock-names.ts";
@@ -106,7 +106,7 @@ export class KeyLocks {
     this.#entries.add(entry);
     if (names === undefined) this.#ofAll.add(entry);
     for (const name of names ?? []) {
-      pushTo(this.#byName, name, entry);
+      pushToMapList(this.#byName, name, entry);
     }
     return entry;
   }
@@ -119,7 +119,7 @@ export class KeyLocks {
     if (this.#earlier({ names, isWrite: entry.isWrite }).size > 0) return false;
     for (const name of new Set(names)) {
       entry.names.push(name);
-      pushTo(this.#byName, name, entry);
+      pushToMapList(this.#byName, name, entry);
     }
     return true;
   }

@@ -6,9 +6,9 @@
 import type { Key } from "../../base/key.ts";
 import { methodInvoker } from "../../engine/operations/operation.ts";
 import { deleteKey, typeOfKey } from "../../models/keys/generic.ts";
-import { neighbourOf, scanKeySlice } from "../../models/keys/key-levels.ts";
+import { findNearestKey, scanKeySlice } from "../../models/keys/key-levels.ts";
 import type { ListedKey } from "../../models/keys/key-levels.ts";
-import { getTexts, setString } from "../../models/keys/strings.ts";
+import { getStrings, setString } from "../../models/keys/strings.ts";
 import { keysScope } from "../../engine/keys/keys-scope.ts";
 import { zmapScope } from "../../engine/keys/zmap-scope.ts";
 import type { Session } from "../../engine/sessions/session.ts";
@@ -39,7 +39,7 @@ export const keyOperations = {
     return session.write((tx) => methodInvoker(method)(zmapScope(tx, space), args));
   },
   get(session: Session, names: readonly Key[]): (Buffer | undefined)[] {
-    const texts = getTexts(session.view(), session.keys(), names);
+    const texts = getStrings(session.view(), session.keys(), names);
     return texts.map((text) => text && Buffer.from(text));
   },
   set(session: Session, pairs: readonly (readonly [Key, Uint8Array])[]): void {
@@ -79,7 +79,7 @@ export const keyOperations = {
     const keys: Key[] = [];
     const { space, now } = session.keys();
     const isWanted = (key: Key): boolean => keys.push(key) === 0;
-    neighbourOf(session.view(), { space, now, prefix }, { reverse, isWanted });
+    findNearestKey(session.view(), { space, now, prefix }, { reverse, isWanted });
     return keys;
   },
 } as const;

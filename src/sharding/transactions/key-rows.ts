@@ -3,9 +3,9 @@ import { keyAfterPrefix, readKeyU32 } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { headerExpiry, headerKey } from "../../models/keys/header.ts";
 import { elementsPrefix } from "../../models/keys/key-types.ts";
-import { addToCount } from "../../models/keys/keys.ts";
+import { addToKeyCounts } from "../../models/keys/keys.ts";
 import type { KeyWatcher } from "../../models/keys/keys.ts";
-import { expiryPrefix, headerKind, Keyspace, readExpiryKey } from "../../models/keys/rows.ts";
+import { expiryPrefix, headerRowPrefix, Keyspace, readExpiryKey } from "../../models/keys/rows.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import type { ReadView, Row } from "../../store/base-tree.ts";
 
@@ -42,7 +42,7 @@ export type RowWrite = readonly [row: Key, valueOrEnd?: Uint8Array | Key];
 
 /** Parses the key of a header row. `tail` is the user's key, shortened if it is long. */
 export function parseHeaderRowKey(name: Key): { readonly namespaceId: number; readonly tail: Key } {
-  const at = headerKind.length;
+  const at = headerRowPrefix.length;
   return { namespaceId: readKeyU32(name, at), tail: name.slice(at + 4) };
 }
 
@@ -78,7 +78,7 @@ export function rowBytes([row, value]: Row): number {
 function readRow(view: ReadView, row: Key): RowReply {
   const value = view.get(row);
   const start =
-    value && row.startsWith(headerKind) ? elementsPrefixOfHeader(row, value) : undefined;
+    value && row.startsWith(headerRowPrefix) ? elementsPrefixOfHeader(row, value) : undefined;
   if (start === undefined) return [value];
   const range = { start, end: keyAfterPrefix(start) as Key, reverse: false };
   return [value, readSpan(view, { ...range, bytes: READ_AHEAD_BYTES, isOptional: true })];
@@ -108,7 +108,7 @@ export function writeRows(tx: Transaction, writes: readonly RowWrite[], watcher:
       tx.deleteRange(row, value);
       continue;
     }
-    if (row.startsWith(headerKind)) countChange(tx, row, value);
+    if (row.startsWith(headerRowPrefix)) countChange(tx, row, value);
     if (value === undefined) tx.delete(row);
     else tx.put(row, value);
     if (value !== undefined && row.startsWith(expiryPrefix)) {
@@ -123,5 +123,5 @@ function countChange(tx: Transaction, name: Key, after: Uint8Array | undefined):
   const keys = Number(after !== undefined) - Number(before !== undefined);
   const timed = Number(expires(after)) - Number(expires(before));
   if (keys === 0 && timed === 0) return;
-  addToCount(tx, new Keyspace(parseHeaderRowKey(name).namespaceId), { keys, timed });
+  addToKeyCounts(tx, new Keyspace(parseHeaderRowKey(name).namespaceId), { keys, timed });
 }

@@ -4,8 +4,8 @@
  * range from new entries, while transactions on single entries rarely block each other.
  */
 import type { Key } from "../../base/key.ts";
-import { KeyNames } from "../../models/keys/key-names.ts";
-import { mapOfRow, ZSpace } from "../../models/zmap/rows.ts";
+import { AffectedKeyCollector } from "../../models/keys/key-names.ts";
+import { namespaceIdOfMapRow, ZMapKeyspace } from "../../models/zmap/rows.ts";
 import type { InteractiveTransaction } from "../../shard/interactive.ts";
 
 /**
@@ -17,14 +17,14 @@ const STRIPE_BITS = 6;
  * bytes unchanged.
  */
 const HASHED_BYTES_MAX = 256;
-const KEY_AT = new ZSpace(0).start.length;
+const KEY_AT = new ZMapKeyspace(0).start.length;
 
 /** The keys of the ordered map entries that an operation uses, or "all". */
 export type MapEntryKeys = readonly Key[] | "all";
 
 export function lockStripesOf(namespaceId: number, entries: MapEntryKeys | undefined): Key[] {
   if (entries === undefined) return [];
-  const { start } = new ZSpace(namespaceId);
+  const { start } = new ZMapKeyspace(namespaceId);
   const all = entries === "all" ? Array(2 ** STRIPE_BITS).keys() : entries.map(stripeOf);
   return Array.from(all, (stripe) => start + String.fromCharCode(stripe));
 }
@@ -41,18 +41,18 @@ function stripeOf(key: Key): number {
   return Math.imul(hash, 0x9e3779b1) >>> (32 - STRIPE_BITS);
 }
 
-export class LockNames extends KeyNames {
+export class LockNames extends AffectedKeyCollector {
   hasEntries = false;
 
   override put(row: Key): void {
-    const id = mapOfRow(row);
+    const id = namespaceIdOfMapRow(row);
     if (id === undefined) super.put(row);
     else this.addEntries(id, [row.slice(KEY_AT)]);
   }
 
   /** A deleted range never spans two ordered maps, so its start identifies the map. */
   override deleteRange(start: Key, end: Key | undefined): void {
-    const id = mapOfRow(start);
+    const id = namespaceIdOfMapRow(start);
     if (id === undefined) super.deleteRange(start, end);
     else this.addEntries(id, "all");
   }
@@ -81,7 +81,9 @@ export function lockFootprintOf(transaction: InteractiveTransaction): LockFootpr
   transaction.showRows(read.reads, written);
   const { stampedRows } = transaction;
   // Writing a stamp locks the whole map, so that a greater stamp cannot become visible first.
-  for (const id of new Set([...(stampedRows ?? [])].flatMap((row) => mapOfRow(row) ?? []))) {
+  for (const id of new Set(
+    [...(stampedRows ?? [])].flatMap((row) => namespaceIdOfMapRow(row) ?? []),
+  )) {
     read.addEntries(id, "all");
   }
   const names = read.names && written.names && [...read.names, ...written.names];

@@ -15,7 +15,7 @@ import { decodeMutations } from "../../log/mutation-codec.ts";
 import { addFigures, figuresOf } from "../../models/documents/figures.ts";
 import { bucketOfFigures, figuresKey } from "../../models/documents/rows.ts";
 import { readJson } from "../../models/events/topics/rows.ts";
-import { addToCount, countsOf } from "../../models/keys/keys.ts";
+import { addToKeyCounts, decodeKeyCounts } from "../../models/keys/keys.ts";
 import type { KeyWatcher } from "../../models/keys/keys.ts";
 import { countPrefix, expiryPrefix, Keyspace, readExpiryKey } from "../../models/keys/rows.ts";
 import { Operation } from "../../shard/operation.ts";
@@ -134,8 +134,8 @@ function countChanges(operation: Operation, tip: ReadView): CountChange[] {
   const note = (row: Key): void => void (row.startsWith(countPrefix) && rows.add(row));
   operation.peek({ put: note, delete: note, deleteRange: () => {} });
   return [...rows].map((row) => {
-    const before = countsOf(tip.get(row));
-    const after = countsOf(operation.get(row));
+    const before = decodeKeyCounts(tip.get(row));
+    const after = decodeKeyCounts(operation.get(row));
     const namespaceId = readKeyU32(row, countPrefix.length);
     return [namespaceId, after.keys - before.keys, after.timed - before.timed];
   });
@@ -164,7 +164,8 @@ export function applyPrepared(
     delete: (key) => tx.delete(key),
     deleteRange: (start, end) => tx.deleteRange(start, end),
   });
-  for (const [id, keys, timed] of counts ?? []) addToCount(tx, new Keyspace(id), { keys, timed });
+  for (const [id, keys, timed] of counts ?? [])
+    addToKeyCounts(tx, new Keyspace(id), { keys, timed });
   for (const [id, documents, bytes] of figures) addFigures(tx, id, { documents, bytes });
   let at = headEnd(row);
   return calls.map(([kind, bytes]) => [kind, Buffer.from(row.subarray(at, (at += bytes)))]);

@@ -24,7 +24,7 @@ import {
 } from "node:fs";
 import { open } from "node:fs/promises";
 import { CronosError } from "../../base/errors.ts";
-import { incompleteError } from "../../base/incomplete.ts";
+import { missingFileError } from "../../base/incomplete.ts";
 import { currentPlatform } from "../../ports/platform.ts";
 import { refersToMissingPage } from "./lmdb-pages.ts";
 
@@ -59,7 +59,7 @@ export function checkLmdbFile(file: string, readOnly: boolean): LmdbFileState {
     if (newest !== undefined && needed > size) {
       if (isTruncated(descriptor, size, newest)) {
         const state = `Cannot open the base tree ${file}: it has ${size} bytes of ${needed}`;
-        throw incompleteError(state, file);
+        throw missingFileError(state, file);
       }
       if (!readOnly) ftruncateSync(descriptor, needed);
     }

@@ -24,7 +24,7 @@ import { CronosError, toCronosError } from "../../base/errors.ts";
 import { logIndex } from "../../base/ids.ts";
 import type { LogIndex } from "../../base/ids.ts";
 import type { Key } from "../../base/key.ts";
-import { withTrueTimers } from "../../ports/machine-time.ts";
+import { withRealTimers } from "../../ports/machine-time.ts";
 import { keyBytesMax } from "../base-tree.ts";
 import type {
   BaseTree,
@@ -250,7 +250,7 @@ export class LmdbTree implements BaseTree {
     // Pin the current state, because after a failed commit only an existing read transaction works.
     const before = this.#hold();
     try {
-      await withTrueTimers(() => rows.batch(batch));
+      await withRealTimers(() => rows.batch(batch));
     } catch (error) {
       this.#cache.clear();
       this.#lastCommit = before;

@@ -12,7 +12,7 @@
 import { mkdirSync, renameSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import type { Key } from "../../base/key.ts";
-import { nextTurn } from "../../ports/machine-time.ts";
+import { onNextTick } from "../../ports/machine-time.ts";
 import { openEnvironment, putMeta, readMeta } from "./lmdb-environment.ts";
 import type { LmdbEnvironment } from "./lmdb-environment.ts";
 import { lmdbError } from "./lmdb-errors.ts";
@@ -52,7 +52,7 @@ async function copyRows(from: string, to: string): Promise<void> {
       const rows = new LmdbRows(source, { start: "", end: undefined }, {});
       while (copySlice(source, target, rows)) {
         checkMapCanGrow(target.file, readMapUsage(target));
-        await new Promise<void>((resolve) => nextTurn(resolve));
+        await new Promise<void>((resolve) => onNextTick(resolve));
       }
       const applied = readMeta(source, "applied");
       if (applied !== undefined) {

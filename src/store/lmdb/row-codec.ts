@@ -12,9 +12,9 @@
  * copies the value, and no other read may happen in between. A read therefore makes one small copy,
  * whereas the library's binary encoding allocates an ArrayBuffer for every key and value.
  */
-import { allocate } from "../../base/allocate.ts";
+import { allocateBuffer } from "../../base/allocate.ts";
 import { must } from "../../base/assert.ts";
-import { latin1Of } from "../../base/buffer-view.ts";
+import { decodeLatin1 } from "../../base/buffer-view.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Key } from "../../base/key.ts";
 import type { StorageDamage, DamageNamer } from "../name-damage.ts";
@@ -49,7 +49,7 @@ export const latin1KeyEncoder = {
     return end;
   },
   readKey(source: Buffer, start: number, end: number): Key {
-    return latin1Of(source, start, end);
+    return decodeLatin1(source, start, end);
   },
 };
 
@@ -73,7 +73,7 @@ export class RowCodec {
    */
   store(key: Key, value: Uint8Array, into?: Buffer): Buffer {
     const { length } = value;
-    const stored = into ?? allocate(length + rowChecksumBytes);
+    const stored = into ?? allocateBuffer(length + rowChecksumBytes);
     stored.set(value);
     stored.writeUInt32LE(rowChecksum(key, value), length);
     return stored;
@@ -101,7 +101,7 @@ export class RowCodec {
   takeIfSound(key: Key, size: number): Buffer | undefined {
     const borrowed = this.borrowIfSound(key, size);
     if (borrowed === undefined) return undefined;
-    const value = allocate(borrowed.length);
+    const value = allocateBuffer(borrowed.length);
     value.set(borrowed);
     return value;
   }

@@ -5,7 +5,7 @@
 import { dirname } from "node:path";
 import { CronosError } from "../../base/errors.ts";
 import type { LogIndex } from "../../base/ids.ts";
-import { incompleteError } from "../../base/incomplete.ts";
+import { missingFileError } from "../../base/incomplete.ts";
 import type { Disk } from "../../ports/disk.ts";
 
 /**
@@ -19,7 +19,7 @@ export async function requireManifest(
 ): Promise<void> {
   const manifest = `${directory}/manifest`;
   if (appliedIndex === 0 || (await disk.exists(manifest))) return;
-  throw incompleteError(`Store in ${dirname(directory)} has no ${manifest}`, manifest);
+  throw missingFileError(`Store in ${dirname(directory)} has no ${manifest}`, manifest);
 }
 
 /**
@@ -36,5 +36,5 @@ export function rejectRunsWithoutManifest(directory: string, names: readonly str
 
 /** Returns the error for a run file that the manifest lists but that does not exist. */
 export function missingRunError(directory: string, name: string): CronosError {
-  return incompleteError(`Store in ${directory} has no ${name}`, `${directory}/${name}`);
+  return missingFileError(`Store in ${directory} has no ${name}`, `${directory}/${name}`);
 }

@@ -7,7 +7,7 @@
  */
 import { must } from "../../base/assert.ts";
 import type { Key } from "../../base/key.ts";
-import { getOrCreate, pushTo } from "../../base/maps.ts";
+import { getOrCreate, pushToMapList } from "../../base/maps.ts";
 import type { Mutation } from "../base-tree.ts";
 import { OrderedTree, TreeCursor } from "../ordered-tree.ts";
 import { hideRange } from "../range-tombstones.ts";
@@ -190,7 +190,7 @@ export class RunBatch {
       for (const partition of partitions.within(range)) {
         const span = intersectSpans(range, partitionSpan(partition.prefix));
         if (span === undefined) continue;
-        pushTo(spans, partition, span);
+        pushToMapList(spans, partition, span);
       }
       if (this.#slices.isDone(0)) await yieldToEventLoop();
     }

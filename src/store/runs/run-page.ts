@@ -16,7 +16,7 @@
  */
 import { crc32 } from "node:zlib";
 import { assert } from "../../base/assert.ts";
-import { sharedBytes } from "../../base/key.ts";
+import { commonPrefixLength } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import { varintSize, writeVarint } from "../../base/protobuf.ts";
 
@@ -52,7 +52,7 @@ export class PageBuilder {
   add(key: Key, value: Uint8Array | null): void {
     const isLeader = this.#starts.length % groupEntries === 0;
     if (isLeader) this.#leader = key;
-    const shared = isLeader ? 0 : sharedBytes(this.#leader, key);
+    const shared = isLeader ? 0 : commonPrefixLength(this.#leader, key);
     const suffixBytes = key.length - shared;
     const valueBytes = value === null ? 0 : value.length;
     const valueCode = value === null ? 0 : valueBytes + 1;

@@ -13,7 +13,7 @@
  * put() only buffers in memory, so the caller must await drain() whenever `isFull` is true.
  */
 import { assert } from "../../base/assert.ts";
-import { sharedBytes } from "../../base/key.ts";
+import { commonPrefixLength } from "../../base/key.ts";
 import type { Key } from "../../base/key.ts";
 import type { Disk, DiskFile } from "../../ports/disk.ts";
 import { keyBytesMax } from "../base-tree.ts";
@@ -134,7 +134,7 @@ class TreeWriter {
     const isLarge = value !== null && value.length >= ownPageBytes;
     if (leaf.builder.isFull || (isLarge && leaf.builder.count > 0)) this.#finishPage(0);
     if (leaf.builder.count === 0) {
-      leaf.separator = key.slice(0, sharedBytes(this.#lastKey, key) + 1);
+      leaf.separator = key.slice(0, commonPrefixLength(this.#lastKey, key) + 1);
       leaf.putsBefore = this.puts;
       leaf.tombstonesBefore = this.tombstones;
     }

@@ -2,7 +2,7 @@
 import { randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { addAbortSignal } from "node:stream";
-import { systemCode } from "../../../base/any-realm.ts";
+import { systemErrorCode } from "../../../base/any-realm.ts";
 import type { Arguments } from "../arguments.ts";
 import { printOutcome } from "../columns.ts";
 import { wrongUse } from "../failures.ts";
@@ -71,7 +71,7 @@ async function payloadIn({ session, signal }: Run, file: string): Promise<Buffer
       if (bytes > PAYLOAD_BYTES_MAX) break;
     }
   } catch (error) {
-    throw wrongUse(`Cannot read ${file}: ${systemCode(error) ?? String(error)}`);
+    throw wrongUse(`Cannot read ${file}: ${systemErrorCode(error) ?? String(error)}`);
   }
   if (bytes <= PAYLOAD_BYTES_MAX) return Buffer.concat(parts);
   throw wrongUse(

@@ -2,7 +2,7 @@
  * Validates a binding when it is created, so that mistakes are reported before the first event
  * arrives.
  */
-import { invalid, oneOfNames } from "../../../base/invalid-argument.ts";
+import { invalidField, describeValidNames } from "../../../base/invalid-argument.ts";
 import { BsonDate, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import type { BoundUpdate } from "../../../models/documents/bindings.ts";
@@ -72,9 +72,9 @@ function checkName(text: string, { place, isExpression }: ValueLocation): void {
   const hasFields = name === undefined ? undefined : eventFields.get(name);
   if (name === undefined && isExpression) return;
   if (hasFields === undefined) {
-    const expected = `a field of $$event: ${oneOfNames(name ?? "", [...eventFields.keys()])}`;
-    throw invalid(place, text, expected);
+    const expected = `a field of $$event: ${describeValidNames(name ?? "", [...eventFields.keys()])}`;
+    throw invalidField(place, text, expected);
   }
   if (more === undefined || hasFields) return;
-  throw invalid(place, text, `$$event.${name} without fields`);
+  throw invalidField(place, text, `$$event.${name} without fields`);
 }

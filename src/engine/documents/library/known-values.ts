@@ -16,7 +16,7 @@ import {
   maxKey,
   minKey,
   ObjectId as BsonObjectId,
-  Single,
+  BsonSingleton,
   Timestamp,
 } from "../../../bson/types.ts";
 import { Decimal128, ObjectId } from "./values.ts";
@@ -63,7 +63,7 @@ const classes = [
   Code,
   DbPointer,
   Double,
-  Single,
+  BsonSingleton,
   Timestamp,
 ] as const;
 

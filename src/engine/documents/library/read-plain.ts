@@ -9,8 +9,8 @@
  *   regular expression       RegExp, if JavaScript supports the pattern and its options
  *   others                   the classes of bson/types.ts
  */
-import { orUndefined } from "../../../base/or-undefined.ts";
-import { Elements, int64NumberAt, readValue } from "../../../bson/read.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
+import { ElementCursor, int64NumberAt, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { Binary, BsonRegex, bsonTypes } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -19,7 +19,7 @@ import { Decimal128, ObjectId } from "./values.ts";
 /** Decodes the document at offset `at`, which must be valid BSON. */
 export function readPlainObject(bytes: Buffer, at = 0): Record<string, unknown> {
   const fields: Record<string, unknown> = {};
-  const elements = new Elements(bytes, at);
+  const elements = new ElementCursor(bytes, at);
   while (elements.next()) {
     const name = nameOf(elements);
     const value = plainValue(elements);
@@ -38,7 +38,7 @@ const NAME_BYTES_KEPT = 32;
  */
 const names: string[] = Array.from({ length: NAMES_KEPT }, () => "");
 
-function nameOf(elements: Elements): string {
+function nameOf(elements: ElementCursor): string {
   const { bytes, nameAt, nameEnd } = elements;
   const length = nameEnd - nameAt;
   if (length === 0 || length > NAME_BYTES_KEPT) return elements.name;
@@ -75,7 +75,7 @@ function addField(fields: object, name: string, value: unknown): void {
 
 function plainArray(bytes: Buffer, at: number): unknown[] {
   const array: unknown[] = [];
-  const elements = new Elements(bytes, at);
+  const elements = new ElementCursor(bytes, at);
   while (elements.next()) array.push(plainValue(elements));
   return array;
 }
@@ -115,5 +115,5 @@ const sharedOptions = /^[imsu]*$/;
 function plainRegex(regex: BsonRegex): RegExp | BsonRegex {
   const { pattern, options } = regex;
   if (!sharedOptions.test(options)) return regex;
-  return orUndefined(() => new RegExp(pattern, options)) ?? regex;
+  return tryOrUndefined(() => new RegExp(pattern, options)) ?? regex;
 }

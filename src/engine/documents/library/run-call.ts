@@ -3,10 +3,10 @@
  * clients. document-source.ts lists the arguments and replies.
  */
 import { CronosError } from "../../../base/errors.ts";
-import { Elements, findElement } from "../../../bson/read.ts";
+import { ElementCursor, findElement } from "../../../bson/read.ts";
 import { BsonDate, bsonTypes } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { encodeDocument, written } from "../../../bson/write.ts";
+import { encodeDocument, buildBsonDocument } from "../../../bson/write.ts";
 import { defaultName } from "../../../models/documents/define-index.ts";
 import type { CallContext } from "../../sessions/call-context.ts";
 import type {
@@ -129,7 +129,7 @@ function documentsIn(bytes: Buffer): readonly Buffer[] {
   const several = findElement(bytes, 0, Buffer.from("documents"));
   const documents: Buffer[] = [];
   if (several?.type === bsonTypes.array) {
-    const elements = new Elements(bytes, several.at);
+    const elements = new ElementCursor(bytes, several.at);
     while (elements.next()) {
       if (elements.type !== bsonTypes.document) throw notDocuments();
       documents.push(bytes.subarray(elements.at, elements.end));
@@ -279,7 +279,7 @@ export function openCursor(
 /** Encodes a change as BSON. Its documents are copied without decoding. */
 export function encodeChange(change: DocumentChange): Buffer {
   const { kind, token, time, id, description } = change;
-  return written((writer) => {
+  return buildBsonDocument((writer) => {
     writer.field("kind", kind);
     writer.field("token", token);
     writer.field("time", new BsonDate(time));

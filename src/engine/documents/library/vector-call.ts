@@ -1,8 +1,8 @@
 /** Implements the library's searchVectors() call and the defaults of vector indexes. */
 import { invalidArgument } from "../../../base/invalid-argument.ts";
-import { bsonTypes, doubleOf } from "../../../bson/types.ts";
+import { bsonTypes, toBsonDouble } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { written } from "../../../bson/write.ts";
+import { buildBsonDocument } from "../../../bson/write.ts";
 import { vectorKind } from "../../../models/documents/vector/vector-index.ts";
 import { VECTOR_RESULTS_MAX } from "../../../mql/pipeline/stages/vector-search.ts";
 import { vectorOfValue } from "../../../mql/vector-value.ts";
@@ -41,15 +41,15 @@ export function searchVectorsCall(
   });
   return andThen(found, (matches) => {
     const rows = matches.map(({ score, document }) =>
-      written((writer) => {
-        writer.field("score", doubleOf(score));
+      buildBsonDocument((writer) => {
+        writer.field("score", toBsonDouble(score));
         writer.rawField("document", raw(bsonTypes.document, document));
       }),
     );
-    const list = written((writer) => {
+    const list = buildBsonDocument((writer) => {
       rows.forEach((row, at) => writer.rawField(String(at), raw(bsonTypes.document, row)));
     });
-    return written((writer) => writer.rawField("matches", raw(bsonTypes.array, list)));
+    return buildBsonDocument((writer) => writer.rawField("matches", raw(bsonTypes.array, list)));
   });
 }
 

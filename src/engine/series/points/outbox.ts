@@ -11,7 +11,7 @@
 import { CronosError } from "../../../base/errors.ts";
 import { keyU32, keyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { outcomeOf } from "../../../base/outcome.ts";
+import { outcomeOfFailedCall } from "../../../base/outcome.ts";
 import { outboxPrefix, rangeOf } from "../../../models/series/catalog/rows.ts";
 import { decodeEntry, encodeEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
@@ -156,7 +156,7 @@ export class Outbox {
         } catch (error) {
           // If the shard's process was lost, waiters keep waiting, because the next attempt reaches
           // its replacement.
-          const isLost = outcomeOf(error) === "unknown";
+          const isLost = outcomeOfFailedCall(error) === "unknown";
           if (!isLost) this.#reject(error);
           await sleep(this.#clock, RETRY_MS);
         }

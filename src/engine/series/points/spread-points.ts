@@ -6,7 +6,7 @@
  */
 import { CronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
-import { allApplied } from "../../../base/outcome.ts";
+import { awaitAllWrites } from "../../../base/outcome.ts";
 import { shardDownError } from "../../../cluster/links.ts";
 import type { LinkService } from "../../../cluster/links.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
@@ -192,7 +192,7 @@ export class ShardedPointStore implements PointStore {
           );
         });
       }
-      await allApplied(calls);
+      await awaitAllWrites(calls);
     });
   }
 

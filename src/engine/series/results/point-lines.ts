@@ -1,7 +1,7 @@
 /** Converts the library's point objects to line protocol. */
 import { CronosError } from "../../../base/errors.ts";
-import { textOfNumber } from "../../../base/number-text.ts";
-import { nextTurn } from "../../../ports/machine-time.ts";
+import { stringifyIfNumber } from "../../../base/number-text.ts";
+import { onNextTick } from "../../../ports/machine-time.ts";
 import { seriesKey } from "../../../models/series/lines/series-key.ts";
 
 /** The number of points to encode before yielding: a few milliseconds of work. */
@@ -46,20 +46,20 @@ export async function encodedPoints(points: readonly Point[]): Promise<Uint8Arra
   const pieces: Buffer[] = [];
   for (let at = 0; at < all.length; at += sliceMax) {
     pieces.push(Buffer.from(`${linesOfPoints(all.slice(at, at + sliceMax))}\n`));
-    await new Promise<void>((resolve) => nextTurn(resolve));
+    await new Promise<void>((resolve) => onNextTick(resolve));
   }
   const bytes = Buffer.allocUnsafe(pieces.reduce((sum, { length }) => sum + length, 0));
   let end = 0;
   for (const [index, piece] of pieces.entries()) {
     end += piece.copy(bytes, end);
-    if (index % piecesMax === 0) await new Promise<void>((resolve) => nextTurn(resolve));
+    if (index % piecesMax === 0) await new Promise<void>((resolve) => onNextTick(resolve));
   }
   return bytes;
 }
 
 function lineOf({ measurement, tags = {}, fields, time }: Point): string {
   const pairs = Object.entries(tags).map(([key, given]) => {
-    const value = textOfNumber(given);
+    const value = stringifyIfNumber(given);
     if (typeof value !== "string") throw refused("tag value", value, "a string or a number");
     return [value === "" ? key : checkedName("tag key", key), value] as const;
   });

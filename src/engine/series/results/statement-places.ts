@@ -3,7 +3,7 @@
  * queries, streams and subscriptions can then check whether a write affects them without running
  * the query.
  */
-import { orUndefined } from "../../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { compilePattern } from "../../../influxql/select/plan/evaluate.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import type { Measurement, SelectStatement, Source } from "../../../influxql/ast.ts";
@@ -133,6 +133,6 @@ function resolveExistingSources(
   catalog: Catalog,
 ): ResolvedSource[] {
   return sources.flatMap(
-    (source) => orUndefined(() => resolveSource(source, place, catalog)) ?? [],
+    (source) => tryOrUndefined(() => resolveSource(source, place, catalog)) ?? [],
   );
 }

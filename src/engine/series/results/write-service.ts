@@ -9,7 +9,7 @@
  */
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../base/errors.ts";
-import { allApplied, partlyApplied } from "../../../base/outcome.ts";
+import { awaitAllWrites, partlyAppliedError } from "../../../base/outcome.ts";
 import { MS_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import { BatchBuilder } from "../../../models/series/lines/batch-builder.ts";
 import type { LineSource } from "../../../models/series/lines/line-source.ts";
@@ -227,12 +227,12 @@ export class SeriesWriteService {
         });
       } catch (error) {
         if (isStrict) this.#keepGroups(source);
-        throw at > 0 ? partlyApplied(error) : error;
+        throw at > 0 ? partlyAppliedError(error) : error;
       }
       durable.push(this.#shard.tipDurable());
       if (at < length) await new Promise<void>((resolve) => this.#clock.soon(resolve));
     }
-    await allApplied(durable);
+    await awaitAllWrites(durable);
   }
 
   /** Writes lines in a running operation. Throws NOT_FOUND for an unknown database or policy. */

@@ -3,7 +3,7 @@
  * The schema comes from the stored data, but series and tags come from the writes, so a query's
  * cost depends only on the size of the writes.
  */
-import { getOrCreate, pushTo } from "../../../base/maps.ts";
+import { getOrCreate, pushToMapList } from "../../../base/maps.ts";
 import type {
   MeasurementInfo,
   SelectData,
@@ -98,7 +98,7 @@ export class BatchSelectData implements SelectData {
     for (const id of this.allSeries(measurement)) {
       for (const [key, value] of this.tagsOf(measurement, id)) {
         const values = getOrCreate(lists, key, () => new Map());
-        pushTo(values, value, id);
+        pushToMapList(values, value, id);
       }
     }
     const packed = (values: ReadonlyMap<string, number[]>): Map<string, Uint32Array> =>

@@ -3,7 +3,7 @@
  * 1.x, all time bounds are intersected, even if they are joined by OR.
  */
 import { floorDivide } from "../../../base/bigints.ts";
-import { daysInMonth, daysOf } from "../../../base/calendar.ts";
+import { daysInMonth, dateToEpochDays } from "../../../base/calendar.ts";
 import type { BinaryOperator, Expression } from "../../ast.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { unreachable } from "../../../base/assert.ts";
@@ -223,7 +223,7 @@ export function parseTime(text: string, zone: string | undefined): bigint | unde
   const s = Number(found[6] ?? 0);
   if (m < 1 || m > 12 || d < 1 || h > 23 || min > 59 || s > 59) return undefined;
   if (d > daysInMonth(Number(year), m)) return undefined;
-  const days = daysOf({ year: Number(year), month: m, day: d });
+  const days = dateToEpochDays({ year: Number(year), month: m, day: d });
   const seconds = BigInt(days * 86_400 + h * 3600 + min * 60 + s);
   const nanos = fraction === undefined ? 0n : BigInt(fraction.padEnd(9, "0"));
   const local = seconds * 1_000_000_000n + nanos;

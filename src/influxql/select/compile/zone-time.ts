@@ -1,8 +1,8 @@
 /** Time zone and calendar month calculations for times in nanoseconds. */
 import { must } from "../../../base/assert.ts";
 import { floorDivide } from "../../../base/bigints.ts";
-import { dayOf, daysOf } from "../../../base/calendar.ts";
-import { namedZone } from "../../../base/time-zone.ts";
+import { epochDaysToDate, dateToEpochDays } from "../../../base/calendar.ts";
+import { findTimeZone } from "../../../base/time-zone.ts";
 import { DAY_NS, MS_NS } from "../../../models/series/catalog/series-time.ts";
 
 /** Returns a zone's offset from UTC at the given time, in nanoseconds. */
@@ -14,7 +14,7 @@ let last: { readonly name: string; readonly offsetAt: ZoneOffset } | undefined;
 /** Returns the offset function of a zone, whose name the parser has already validated. */
 export function zoneOffset(name: string): ZoneOffset {
   if (last?.name === name) return last.offsetAt;
-  const zone = must(namedZone(name));
+  const zone = must(findTimeZone(name));
   let offsetMs = 0;
   let offsetNs = 0n;
   const offsetAt: ZoneOffset = (time) => {
@@ -37,11 +37,11 @@ export function instantOf(local: bigint, zone: ZoneOffset | undefined): bigint {
 
 /** Returns the month that contains a local time, counted from January 1970. */
 export function monthOf(localTime: bigint): number {
-  const { year, month } = dayOf(Number(floorDivide(localTime, DAY_NS)));
+  const { year, month } = epochDaysToDate(Number(floorDivide(localTime, DAY_NS)));
   return (year - 1970) * 12 + month - 1;
 }
 
 /** Returns the local time at which a month, counted from January 1970, begins. */
 export function monthStart(month: number): bigint {
-  return BigInt(daysOf({ year: 1970, month: month + 1, day: 1 })) * DAY_NS;
+  return BigInt(dateToEpochDays({ year: 1970, month: month + 1, day: 1 })) * DAY_NS;
 }

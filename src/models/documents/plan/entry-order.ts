@@ -3,7 +3,7 @@
  * counts as the last field of the index.
  */
 import type { Key } from "../../../base/key.ts";
-import { invertedKey, missingKey, orderedKeyOf } from "../../../bson/ordered-key.ts";
+import { invertedKey, missingValueKey, orderedKeyOfRaw } from "../../../bson/ordered-key.ts";
 import { findElement } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import type { SortField } from "../../../mql/sort-order.ts";
@@ -88,8 +88,8 @@ function scalarKeyAt(document: Buffer, path: string): Key | undefined {
   for (let depth = 0, at = 0; ;) {
     const found = findElement(document, at, Buffer.from(names[depth++] as string));
     if (found?.type === bsonTypes.array) return undefined;
-    if (found !== undefined && depth === names.length) return orderedKeyOf(found);
-    if (found?.type !== bsonTypes.document) return missingKey;
+    if (found !== undefined && depth === names.length) return orderedKeyOfRaw(found);
+    if (found?.type !== bsonTypes.document) return missingValueKey;
     ({ at } = found);
   }
 }

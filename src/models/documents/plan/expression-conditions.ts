@@ -6,7 +6,7 @@
 import { isCronosError } from "../../../base/errors.ts";
 import { compareValues } from "../../../bson/compare.ts";
 import { classOfType, typeClasses } from "../../../bson/ordered-key.ts";
-import { bsonTypes, isArray, isDocument, typeOf, undefinedValue } from "../../../bson/types.ts";
+import { bsonTypes, isArray, isDocument, bsonTypeOf, undefinedValue } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../../mql/expression/compile-expression.ts";
 import type { CompareOperator, FilterNode } from "../../../mql/filter/filter-node.ts";
@@ -48,7 +48,7 @@ function comparison(path: string, operator: CompareOperator, value: BsonValue): 
   const ownClass: FilterNode = { kind: "compare", path, operator, value };
   if (operator === "eq") return ownClass;
   const isAbove = operator === "gt" || operator === "gte";
-  const typeClass = classOfType(typeOf(value));
+  const typeClass = classOfType(bsonTypeOf(value));
   const types = Object.values(bsonTypes).filter((type) => {
     return isAbove ? classOfType(type) > typeClass : classOfType(type) < typeClass;
   });

@@ -6,7 +6,7 @@
  * condition yields an alternative set of bounds.
  */
 import type { Key } from "../../../base/key.ts";
-import { valueOfKey } from "../../../bson/split-key.ts";
+import { decodeOrderedKey } from "../../../bson/split-key.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { filterOf } from "../../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
@@ -136,7 +136,7 @@ export function keyTestOf(conditions: readonly Condition[]): ((key: Key) => bool
   if (filters.length === 0) return undefined;
   let filter: Filter | undefined;
   return (key) => {
-    const value = valueOfKey(key);
+    const value = decodeOrderedKey(key);
     if (value === undefined) return true;
     filter ??= filterOf(renamed({ kind: "and", filters }), { now: 0 });
     return filter.matches(encodeDocument(new Map([["value", value]])));

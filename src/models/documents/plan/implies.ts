@@ -2,7 +2,7 @@
 import { getOrCreate } from "../../../base/maps.ts";
 import { areEqual, compareValues } from "../../../bson/compare.ts";
 import { classOfType, typeClasses } from "../../../bson/ordered-key.ts";
-import { bsonTypes, isDocument, typeOf } from "../../../bson/types.ts";
+import { bsonTypes, isDocument, bsonTypeOf } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { FilterNode } from "../../../mql/filter/filter-node.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
@@ -68,7 +68,7 @@ function branchesOf(node: FilterNode): readonly FilterNode[] | undefined {
 function hasType(given: FilterNode, types: ReadonlySet<number>): boolean {
   if (given.kind === "type") return [...given.types].every((type) => types.has(type));
   if (given.kind !== "compare") return false;
-  const typeClass = classOfType(typeOf(given.value));
+  const typeClass = classOfType(bsonTypeOf(given.value));
   if (typeClass <= typeClasses.null || typeClass === typeClasses.maxKey) return false;
   return Object.values(bsonTypes).every((type) => {
     return classOfType(type) !== typeClass || types.has(type);
@@ -80,7 +80,7 @@ type Compare = Extract<FilterNode, { kind: "compare" }>;
 /** Returns whether `x <operator> value` implies that x satisfies the `wanted` comparison. */
 function isIn(value: BsonValue, operator: Compare["operator"], wanted: Compare): boolean {
   if (isDocument(value) || Array.isArray(value)) return false;
-  if (classOfType(typeOf(value)) !== classOfType(typeOf(wanted.value))) return false;
+  if (classOfType(bsonTypeOf(value)) !== classOfType(bsonTypeOf(wanted.value))) return false;
   const order = compareValues(value, wanted.value);
   // NaN is the smallest number in the order, but no comparison with another number matches it.
   if (order !== 0 && [value, wanted.value].some((each) => areEqual(each, Number.NaN))) return false;

@@ -3,13 +3,13 @@
  * cannot pause to encode the whole value.
  */
 import type { Key } from "../../../base/key.ts";
-import { isNested } from "../../../bson/compare.ts";
+import { isDocumentOrArray } from "../../../bson/compare.ts";
 import { fieldKey, nestedKey, orderedKey } from "../../../bson/ordered-key.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 
 /** Returns orderedKey(value).slice(0, length) without computing the whole key. */
 export function keyPrefix(value: BsonValue, length: number): Key {
-  if (!isNested(value)) {
+  if (!isDocumentOrArray(value)) {
     return orderedKey(typeof value === "string" ? value.slice(0, length) : value).slice(0, length);
   }
   let parts = "";

@@ -8,11 +8,11 @@ import { countWork } from "../../../base/work-meter.ts";
 import {
   classOfType,
   invertedKey,
-  missingKey,
+  missingValueKey,
   orderedKey,
   typeClasses,
 } from "../../../bson/ordered-key.ts";
-import { isArray, isDocument, typeOf, undefinedValue } from "../../../bson/types.ts";
+import { isArray, isDocument, bsonTypeOf, undefinedValue } from "../../../bson/types.ts";
 import type { BsonRegex, BsonValue } from "../../../bson/types.ts";
 import { checkMarks, FOLDED_LENGTH_MAX } from "../../../mql/collation-limits.ts";
 import type { Collation } from "../../../mql/collation.ts";
@@ -176,7 +176,7 @@ function commonRanges(
  */
 function negatedRanges(node: FilterNode, field: KeyField): KeyRanges | undefined {
   if (node.kind === "exists") {
-    return { ranges: [point(missingKey)], arePoints: true, isExact: false };
+    return { ranges: [point(missingValueKey)], arePoints: true, isExact: false };
   }
   const inner = keyRangesOf(node, field);
   if (inner?.isExact !== true) return undefined;
@@ -209,7 +209,7 @@ function rangeOf(
   value: BsonValue,
   field: KeyField,
 ): KeyRanges | undefined {
-  const typeClass = classOfType(typeOf(value));
+  const typeClass = classOfType(bsonTypeOf(value));
   const isEdge = typeClass === typeClasses.minKey || typeClass === typeClasses.maxKey;
   const isOrdered = !isArray(value) && !isEdge && typeClass !== typeClasses.undefined;
   // Index keys do not sort in collation order.
@@ -280,7 +280,7 @@ function classRanges(classes: readonly number[], field: KeyField): KeyRanges | u
 
 /** Whether missing values can be in the ranges. */
 export function includesMissing({ ranges }: KeyRanges): boolean {
-  return ranges.some(({ start, end }) => start <= missingKey && missingKey < end);
+  return ranges.some(({ start, end }) => start <= missingValueKey && missingValueKey < end);
 }
 
 /** Intersects two sets of ranges. This is only valid for conditions that test the same value. */

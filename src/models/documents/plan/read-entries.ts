@@ -2,7 +2,7 @@
 import type { Key } from "../../../base/key.ts";
 import { partitionPoint } from "../../../base/partition-point.ts";
 import { invertedKey } from "../../../bson/ordered-key.ts";
-import { endOfKey } from "../../../bson/split-key.ts";
+import { endOfOrderedKey } from "../../../bson/split-key.ts";
 import type { RangeOptions, ReadView, Row } from "../../../store/base-tree.ts";
 import { documentsHead, entriesHead, HEAD_BYTES, idKeyAt } from "../rows.ts";
 import type { RowRange } from "../rows.ts";
@@ -111,9 +111,9 @@ function check(row: Key, { fields, checks, order }: AccessPath): true | Key {
   let from = HEAD_BYTES;
   let at = 0;
   for (const each of checks) {
-    for (; at < each.at; at++) from = endOfKey(row, from, fields[at]?.isDescending === true);
+    for (; at < each.at; at++) from = endOfOrderedKey(row, from, fields[at]?.isDescending === true);
     const isDescending = fields[at]?.isDescending === true;
-    const key = row.slice(from, endOfKey(row, from, isDescending));
+    const key = row.slice(from, endOfOrderedKey(row, from, isDescending));
     const next = nextRange(key, each, order === "reverse");
     if (next === true) {
       if (each.test?.(isDescending ? invertedKey(key) : key) !== false) continue;
@@ -147,7 +147,7 @@ function nextRange(
 export function fieldStarts(row: Key, { fields }: AccessPath): readonly number[] {
   const starts = [HEAD_BYTES];
   for (const [at, { isDescending }] of fields.entries()) {
-    starts.push(endOfKey(row, starts[at] as number, isDescending));
+    starts.push(endOfOrderedKey(row, starts[at] as number, isDescending));
   }
   return starts;
 }

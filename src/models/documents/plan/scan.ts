@@ -5,7 +5,7 @@
 import { asBuffer } from "../../../base/as-buffer.ts";
 import { must } from "../../../base/assert.ts";
 import type { Key } from "../../../base/key.ts";
-import { countBytes } from "../../../base/work-meter.ts";
+import { countWorkForBytes } from "../../../base/work-meter.ts";
 import type { Filter } from "../../../mql/filter/filter.ts";
 import { attempt, isTurnDue, resumed, unfinished } from "../../../mql/pauses.ts";
 import type { Steps } from "../../../mql/steps.ts";
@@ -76,7 +76,7 @@ export function examine(idKey: Key, { view, bucketId, filter, counts }: Scan): S
   const value = view.get(documentsHead(bucketId) + idKey);
   if (value === undefined) return none;
   counts.documents++;
-  countBytes(value.length);
+  countWorkForBytes(value.length);
   const document = asBuffer(value);
   const isMatch = filter === undefined || attempt(filter.matches, document);
   if (isMatch === unfinished) return ifMatching(document, must(filter));
@@ -105,7 +105,7 @@ function* throughDocuments(path: AccessPath, scan: Scan): Steps<Buffer> {
   let isPauseDue = false;
   const where = (value: Uint8Array): boolean => {
     counts.documents++;
-    countBytes(value.length);
+    countWorkForBytes(value.length);
     const isMatch = filter === undefined || attempt(filter.matches, asBuffer(value));
     isPauseDue = ++steps % STEP_ROWS === 0 || isTurnDue();
     outcome = isMatch !== false || isPauseDue ? isMatch : undefined;

@@ -11,7 +11,7 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU32 } from "../../../base/key.ts";
-import { missingKey, orderedKey, orderedKeyOf } from "../../../bson/ordered-key.ts";
+import { missingValueKey, orderedKey, orderedKeyOfRaw } from "../../../bson/ordered-key.ts";
 import { findElement } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -67,11 +67,11 @@ function keyAt(document: Buffer, names: readonly Buffer[]): Key | undefined {
     const found = findElement(document, at, name);
     if (found === undefined) break;
     if (found.type === bsonTypes.array || found.type === bsonTypes.undefined) return undefined;
-    if (depth === names.length - 1) return orderedKeyOf(found);
+    if (depth === names.length - 1) return orderedKeyOfRaw(found);
     if (found.type !== bsonTypes.document) break;
     at = found.at;
   }
-  return missingKey;
+  return missingValueKey;
 }
 
 function valuesFor(

@@ -2,7 +2,7 @@
  * Defines vector indexes, which have the key pattern {field: "vector"} and their options in
  * `others`. A document has a vector if the field is an array of numbers or a BSON binary vector.
  */
-import { Elements, findElement, readValue } from "../../../bson/read.ts";
+import { ElementCursor, findElement, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -127,7 +127,7 @@ function vectorOf(value: RawValue): Float32Array | undefined {
   if (value.type === bsonTypes.binary) return vectorOfValue(readValue(value));
   if (value.type !== bsonTypes.array) return undefined;
   const numbers: number[] = [];
-  const elements = new Elements(value.bytes, value.at);
+  const elements = new ElementCursor(value.bytes, value.at);
   while (elements.next()) {
     const number =
       elements.type === bsonTypes.double

@@ -8,7 +8,7 @@
  *
  * Ids are looked up in the tip (the newest state).
  */
-import { partlyApplied } from "../../../base/outcome.ts";
+import { partlyAppliedError } from "../../../base/outcome.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -123,7 +123,7 @@ export class EventChanges {
       }),
     );
     await changing.catch((error: unknown) => {
-      throw counts.changed > 0 ? partlyApplied(error) : error;
+      throw counts.changed > 0 ? partlyAppliedError(error) : error;
     });
     counts.unknown = wanted.unknown.size;
     return counts;

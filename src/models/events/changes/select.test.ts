@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesField, varintField } from "../../../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
 import { idMatcher, compileEventSelector } from "./select.ts";
 import type { EventMatcher, Selector } from "./select.ts";
 
 const topic = "t";
 
 function tag(key: string, value: string): Buffer {
-  return bytesField(5, Buffer.concat([bytesField(1, key), bytesField(2, value)]));
+  return encodeBytesField(5, Buffer.concat([encodeBytesField(1, key), encodeBytesField(2, value)]));
 }
 
 function matcherOf(selector: Omit<Selector, "topic">): EventMatcher {
@@ -18,13 +18,13 @@ function matcherOf(selector: Omit<Selector, "topic">): EventMatcher {
 
 function isMatch(matches: EventMatcher, ...fields: readonly Buffer[]): boolean {
   // The matcher must ignore the bytes before and after the event.
-  const neighbour = Buffer.concat([bytesField(1, "neighbour"), tag("color", "red")]);
-  const event = Buffer.concat([varintField(2, 9), ...fields]);
+  const neighbour = Buffer.concat([encodeBytesField(1, "neighbour"), tag("color", "red")]);
+  const event = Buffer.concat([encodeVarintField(2, 9), ...fields]);
   const bytes = Buffer.concat([neighbour, event, neighbour]);
   return matches(bytes, neighbour.length, neighbour.length + event.length);
 }
 
-const id = bytesField(1, "über-1");
+const id = encodeBytesField(1, "über-1");
 
 const prefixes: readonly (readonly [string, boolean])[] = [
   ["", true],
@@ -53,7 +53,12 @@ const tagged: readonly (readonly [string, Record<string, string>, readonly Buffe
   ["the tag twice, the last one right", { color: "red" }, [blue, red], true],
   ["the tag twice, the last one wrong", { color: "red" }, [red, blue], false],
   ["an empty value that is asked for", { color: "" }, [tag("color", "")], true],
-  ["a tag without the value field", { color: "" }, [bytesField(5, bytesField(1, "color"))], true],
+  [
+    "a tag without the value field",
+    { color: "" },
+    [encodeBytesField(5, encodeBytesField(1, "color"))],
+    true,
+  ],
 ];
 
 for (const [name, meta, tags, expected] of tagged) {

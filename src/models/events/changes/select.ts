@@ -1,6 +1,6 @@
 /** Validates an event selector and turns it into a set of ids or a predicate on encoded events. */
 import { CronosError } from "../../../base/errors.ts";
-import { textOfNumber } from "../../../base/number-text.ts";
+import { stringifyIfNumber } from "../../../base/number-text.ts";
 import { checkWellFormed } from "../../../base/well-formed.ts";
 import type { WithTopicRef } from "../messages/topic-ref.ts";
 import { FieldReader } from "../messages/field-reader.ts";
@@ -72,7 +72,7 @@ export function prefixMatcher(prefix: string): EventMatcher {
 
 export function metaMatcher(meta: NonNullable<Selector["meta"]>): EventMatcher {
   const tags = Object.entries(meta).map(([key, given]) => {
-    const value = textOfNumber(given);
+    const value = stringifyIfNumber(given);
     if (typeof value !== "string") refuse(`meta value must be a string: ${key} is ${typeof value}`);
     for (const text of [key, value]) checkWellFormed("Event selector meta", text);
     return { key: Buffer.from(key, "utf8"), value: Buffer.from(value, "utf8") };

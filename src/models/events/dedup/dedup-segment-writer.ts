@@ -7,7 +7,7 @@
  */
 import { assert } from "../../../base/assert.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { addToFilter, filterWords } from "../../../base/bloom-filter.ts";
+import { addToBloomFilter, bloomFilterWordCount } from "../../../base/bloom-filter.ts";
 import {
   DedupSegment,
   PAGE_ENTRIES,
@@ -45,7 +45,7 @@ export class DedupSegmentWriter {
     this.id = id;
     this.#source = source;
     this.#pages = entryPageCount(source.entries);
-    this.#filterWords = filterWords(source.entries);
+    this.#filterWords = bloomFilterWordCount(source.entries);
     this.#summary = new Uint32Array(this.#filterWords + this.#pages);
     this.#filter = this.#summary.subarray(0, this.#filterWords);
   }
@@ -80,7 +80,7 @@ export class DedupSegmentWriter {
     this.#source.read(words, tx);
     this.#summary[this.#filterWords + this.#next] = words[0] as number;
     for (let at = 0; at < words.length; at += ENTRY_WORDS) {
-      addToFilter(this.#filter, words[at] as number, words[at + 1] as number);
+      addToBloomFilter(this.#filter, words[at] as number, words[at + 1] as number);
     }
     return words;
   }

@@ -22,7 +22,7 @@ import type { Key } from "../../../base/key.ts";
 import { readKeyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { filterHas, isFilterSize } from "../../../base/bloom-filter.ts";
+import { bloomFilterMayContain, isBloomFilterSize } from "../../../base/bloom-filter.ts";
 import type { CandidateVisitor } from "./dedup-table.ts";
 import { ENTRY_WORDS, entryOffset, entryPartition } from "./dedup-table.ts";
 import {
@@ -84,7 +84,7 @@ export class DedupSegment {
 
   /** Checks the Bloom filter. It has rare false positives, but no false negatives. */
   mayHold(hash1: number, hash2: number): boolean {
-    return filterHas(this.#filter, hash1, hash2);
+    return bloomFilterMayContain(this.#filter, hash1, hash2);
   }
 
   /** Visits the entries with these hashes. Returns true if the visitor stopped the search. */
@@ -173,7 +173,7 @@ function readMeta(id: number, row: Uint8Array): DedupSegmentMeta {
   const bytes = Buffer.from(row.buffer, row.byteOffset, row.byteLength);
   const isKnown = bytes.length === META_BYTES && bytes[0] === VERSION;
   const filterWords = isKnown ? bytes.readUInt32LE(5) : 0;
-  if (!isFilterSize(filterWords)) {
+  if (!isBloomFilterSize(filterWords)) {
     const message = `Meta of dedup segment ${id} must be of version ${VERSION}: it is not readable`;
     throw new CronosError("CORRUPTION", message, { details: { run: id } });
   }

@@ -5,7 +5,7 @@
  */
 import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { numberText } from "../../../base/number-text.ts";
+import { formatPlainDecimal } from "../../../base/number-text.ts";
 import { checkWellFormed } from "../../../base/well-formed.ts";
 import { PRIORITY_MAX } from "./event-error.ts";
 import { checkEventFieldNames } from "./event-names.ts";
@@ -61,7 +61,7 @@ export class EventEncoder {
     const { payload } = event;
     if (typeof payload === "string") this.#text(0x1a, payload, "payload");
     else if (typeof payload === "object") this.#payload(payload);
-    else this.#text(0x1a, numberText(payload), "payload");
+    else this.#text(0x1a, formatPlainDecimal(payload), "payload");
     if (event.topic !== "") this.#text(0x22, event.topic, "topic");
     if (event.meta !== undefined) {
       if (typeof event.meta !== "object" || event.meta === null || Array.isArray(event.meta)) {
@@ -69,7 +69,7 @@ export class EventEncoder {
       }
       for (const key of Object.keys(event.meta)) {
         const value = event.meta[key];
-        this.#meta(key, isNumber(value) ? numberText(value) : value);
+        this.#meta(key, isNumber(value) ? formatPlainDecimal(value) : value);
       }
     }
     if (event.priority !== undefined && event.priority !== 0) {

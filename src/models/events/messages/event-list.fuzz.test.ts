@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { rounds } from "../../../../test/support/torture.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { bytesField } from "../../../base/protobuf.ts";
+import { encodeBytesField } from "../../../base/protobuf.ts";
 import { EventList } from "./event-list.ts";
 import { decodeEvent } from "./stored-event.ts";
 
@@ -23,7 +23,7 @@ const damaged = fc
     const list = new EventList();
     list.encodeAll(events);
     const messages = events.map((_, i) => list.bytes.subarray(list.start[i], list.end[i]));
-    const bytes = Buffer.concat(messages.map((each) => bytesField(1, each)));
+    const bytes = Buffer.concat(messages.map((each) => encodeBytesField(1, each)));
     bytes[place % bytes.length] = byte;
     return isCut ? bytes.subarray(0, (place * 7) % (bytes.length + 1)) : bytes;
   });
@@ -61,7 +61,7 @@ test("EventList: events survive a round trip through encodeAll(), scanBatch() an
       const messages = events.map((_, i) =>
         encoded.bytes.subarray(encoded.start[i], encoded.end[i]),
       );
-      scanned.scanBatch(Buffer.concat(messages.map((each) => bytesField(1, each))));
+      scanned.scanBatch(Buffer.concat(messages.map((each) => encodeBytesField(1, each))));
       assert.equal(scanned.count, events.length);
       for (const field of ["error", "at", "hash1", "hash2", "placement"] as const) {
         const size = events.length;

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesField, varintField } from "../../../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
 import type { EventFields } from "./event-encoder.ts";
 import { eventError, eventErrorMessage } from "./event-error.ts";
 import { BATCH_EVENTS_MAX, EventList, hashId1 } from "./event-list.ts";
@@ -75,16 +75,16 @@ test("EventList.scanOne() refuses text that is not UTF-8", () => {
   const bad = Buffer.from([0x61, 0xff]);
   const words = "message_id, topic and meta must be UTF-8 text";
   const entry = (key: Uint8Array, value: Uint8Array) =>
-    bytesField(5, Buffer.concat([bytesField(1, key), bytesField(2, value)]));
+    encodeBytesField(5, Buffer.concat([encodeBytesField(1, key), encodeBytesField(2, value)]));
   const text = Buffer.from("k");
   const long = Buffer.alloc(200, 0x61);
   const events: readonly (readonly [string, Uint8Array, string])[] = [
-    ["id", bytesField(1, bad), words],
-    ["topic", bytesField(4, bad), words],
+    ["id", encodeBytesField(1, bad), words],
+    ["topic", encodeBytesField(4, bad), words],
     ["meta key", entry(bad, text), words],
     ["meta value", entry(text, bad), words],
     ["long meta value", entry(text, Buffer.concat([long, bad])), words],
-    ["payload", bytesField(3, bad), ""],
+    ["payload", encodeBytesField(3, bad), ""],
     ["long meta", entry(long, long), ""],
     ["a character cut by the end of the key", entry(Buffer.from([0xc3]), text), words],
   ];
@@ -97,10 +97,10 @@ test("EventList.scanBatch() rejects a malformed event and continues", () => {
   const list = new EventList();
   const entries = ["0a0561", "0a01", "0a0161120561", "0a016112", "ff", "0a0162130000"];
   const wrong = entries.map((entry) => {
-    return Buffer.concat([message(), bytesField(5, Buffer.from(entry, "hex"))]);
+    return Buffer.concat([message(), encodeBytesField(5, Buffer.from(entry, "hex"))]);
   });
   const events = [message(), ...wrong, Buffer.from([0xff]), message()];
-  list.scanBatch(Buffer.concat(events.map((event) => bytesField(1, event))));
+  list.scanBatch(Buffer.concat(events.map((event) => encodeBytesField(1, event))));
   assert.deepEqual(
     [...list.error.subarray(0, events.length)].map((error) => error !== 0),
     [false, ...events.slice(2).map(() => true), false],
@@ -112,7 +112,11 @@ test("EventList.scanBatch() rejects a malformed event and continues", () => {
 test("EventList uses the last value of a repeated field", () => {
   const list = new EventList();
   list.scanOne(
-    Buffer.concat([message({ id: "first" }), bytesField(1, "second"), varintField(2, 77)]),
+    Buffer.concat([
+      message({ id: "first" }),
+      encodeBytesField(1, "second"),
+      encodeVarintField(2, 77),
+    ]),
   );
   assert.equal(list.bytes.toString("utf8", list.idStart[0], list.idEnd[0]), "second");
   assert.equal(list.at[0], 77);
@@ -120,8 +124,12 @@ test("EventList uses the last value of a repeated field", () => {
 
 test("EventList.scanBatch() skips unknown fields and reads allow_duplicate", () => {
   const list = new EventList();
-  const batch = [bytesField(1, message()), varintField(2, 1), bytesField(1, message({ id: "" }))];
-  list.scanBatch(Buffer.concat([...batch, bytesField(15, "?"), varintField(16, 3)]));
+  const batch = [
+    encodeBytesField(1, message()),
+    encodeVarintField(2, 1),
+    encodeBytesField(1, message({ id: "" })),
+  ];
+  list.scanBatch(Buffer.concat([...batch, encodeBytesField(15, "?"), encodeVarintField(16, 3)]));
   assert.equal(list.count, 2);
   assert.equal(list.allowDuplicate, true);
   assert.deepEqual([...list.error.subarray(0, 2)], [0, 1]);
@@ -157,22 +165,22 @@ test("hashId1 is FNV-1a of 32 bits, which decides the partition", () => {
 });
 
 test("EventList partitions by meta.partition_key, however the entry is encoded", () => {
-  const entry = (...fields: Buffer[]) => bytesField(5, Buffer.concat(fields));
-  const key = bytesField(1, "partition_key");
-  const value = bytesField(2, "customer");
+  const entry = (...fields: Buffer[]) => encodeBytesField(5, Buffer.concat(fields));
+  const key = encodeBytesField(1, "partition_key");
+  const value = encodeBytesField(2, "customer");
   const bytes = Buffer.from("customer");
   const placed = hashId1(bytes, 0, bytes.length);
   const list = new EventList();
   for (const [name, field] of [
     ["usual", entry(key, value)],
     ["value first", entry(value, key)],
-    ["with an unknown field", entry(key, value, varintField(9, 9))],
-    ["key twice", entry(bytesField(1, "x"), key, value)],
+    ["with an unknown field", entry(key, value, encodeVarintField(9, 9))],
+    ["key twice", entry(encodeBytesField(1, "x"), key, value)],
   ] as const) {
     list.scanOne(Buffer.concat([message(), field]));
     assert.equal(list.placement[0], placed, name);
   }
-  list.scanOne(Buffer.concat([message(), entry(key, bytesField(2, ""))]));
+  list.scanOne(Buffer.concat([message(), entry(key, encodeBytesField(2, ""))]));
   assert.equal(list.placement[0], list.hash1[0], "an empty key is none");
 });
 
@@ -204,7 +212,7 @@ test("EventList.encodeAll() rejects fields of the wrong type", () => {
 
 test("EventList refuses more events than a batch may have", () => {
   const list = new EventList();
-  const one = bytesField(1, Buffer.alloc(0));
+  const one = encodeBytesField(1, Buffer.alloc(0));
   list.scanBatch(Buffer.alloc(one.length * BATCH_EVENTS_MAX, one));
   assert.equal(list.count, BATCH_EVENTS_MAX);
   assert.throws(() => list.scanBatch(Buffer.alloc(one.length * (BATCH_EVENTS_MAX + 1), one)), {

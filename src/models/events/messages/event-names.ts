@@ -3,8 +3,8 @@
  * so unknown fields are ignored. But a mistyped name, or the name that another queue uses for a
  * field or option, is an error: ignoring it could make an event due now instead of in an hour.
  */
-import { invalidArgument, oneOfNames } from "../../../base/invalid-argument.ts";
-import { slipFor } from "../../../base/nearest-name.ts";
+import { invalidArgument, describeValidNames } from "../../../base/invalid-argument.ts";
+import { correctObviousTypo } from "../../../base/nearest-name.ts";
 
 const names: readonly string[] = ["topic", "id", "at", "in", "payload", "meta", "priority"];
 
@@ -72,8 +72,8 @@ function checkUnknown(event: object, name: string): void {
   if (name === "attempts" && "deadAt" in event) return;
   const expected = otherQueueHints.get(name.toLowerCase().replaceAll("_", ""));
   if (expected !== undefined) throw invalidArgument(`event.${name}`, value, expected);
-  if (slipFor(name, names) !== undefined) {
-    throw invalidArgument(`event.${name}`, value, oneOfNames(name, names));
+  if (correctObviousTypo(name, names) !== undefined) {
+    throw invalidArgument(`event.${name}`, value, describeValidNames(name, names));
   }
   if (harmless.size < HARMLESS_MAX) harmless.add(name);
 }

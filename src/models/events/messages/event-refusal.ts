@@ -3,7 +3,7 @@
  * expected. The texts for gRPC are in event-error.ts.
  */
 import { CronosError } from "../../../base/errors.ts";
-import { textOfNumber } from "../../../base/number-text.ts";
+import { stringifyIfNumber } from "../../../base/number-text.ts";
 import type { DelayedEventFields, EventFields } from "./event-encoder.ts";
 import {
   ID_CHARACTERS_MAX,
@@ -77,7 +77,7 @@ const rules: Readonly<Record<number, Rule>> = {
     field: "payload",
     verb: "have",
     expected: `at most ${PAYLOAD_BYTES_MAX} bytes`,
-    got: ({ payload }) => Buffer.byteLength(textOfNumber(payload)),
+    got: ({ payload }) => Buffer.byteLength(stringifyIfNumber(payload)),
   },
   [eventError.metaTooLarge]: {
     field: "meta",

@@ -4,7 +4,7 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { CronosError } from "../../../base/errors.ts";
-import { invalidArgument, oneOfNames } from "../../../base/invalid-argument.ts";
+import { invalidArgument, describeValidNames } from "../../../base/invalid-argument.ts";
 import type { Random } from "../../../ports/random.ts";
 import { tagOf } from "./tag-of.ts";
 
@@ -55,7 +55,7 @@ export function retryPolicyError(policy: unknown, field: string): CronosError | 
     return invalidArgument(field, policy, `an object with ${[...rules.keys()].join(", ")}`);
   }
   for (const [name, value] of Object.entries(policy)) {
-    const [expected, accepts] = rules.get(name) ?? [oneOfNames(name, [...rules.keys()])];
+    const [expected, accepts] = rules.get(name) ?? [describeValidNames(name, [...rules.keys()])];
     if (value === undefined || accepts?.(value) === true) continue;
     return invalidArgument(`${field}.${name}`, value, expected);
   }

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesField, varintField } from "../../../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
 import { scheduleTime, withScheduleTime } from "./schedule-time.ts";
 
-const id = bytesField(1, "id");
-const payload = bytesField(3, "payload");
-const at = (time: number): Buffer => varintField(2, time);
+const id = encodeBytesField(1, "id");
+const payload = encodeBytesField(3, "payload");
+const at = (time: number): Buffer => encodeVarintField(2, time);
 
 const cases: readonly (readonly [string, readonly Buffer[], readonly Buffer[]])[] = [
   ["in the middle: it stays", [id, at(5), payload], [id, at(5), payload, at(9)]],

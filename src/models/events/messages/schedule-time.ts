@@ -3,7 +3,7 @@
  * last value of a field, so an event is rescheduled by appending the field again. A later
  * reschedule replaces the appended field, so that the event does not keep growing.
  */
-import { varintField } from "../../../base/protobuf.ts";
+import { encodeVarintField } from "../../../base/protobuf.ts";
 import { FieldReader } from "./field-reader.ts";
 
 const SCHEDULE_TS = 2;
@@ -34,7 +34,7 @@ export function withScheduleTime(event: Uint8Array, at: number): Buffer {
     if (reader.field === SCHEDULE_TS) times++;
   }
   const kept = lastField === SCHEDULE_TS && times > 1 ? lastStart : end;
-  return Buffer.concat([event.subarray(0, kept), varintField(SCHEDULE_TS, at)]);
+  return Buffer.concat([event.subarray(0, kept), encodeVarintField(SCHEDULE_TS, at)]);
 }
 
 /**

@@ -3,7 +3,7 @@
  * delivered like any other tags. An event is left unchanged if it already has either tag, or if the
  * tags would exceed the size limit of meta: tracing never makes a publish fail.
  */
-import { bytesField } from "../../../base/protobuf.ts";
+import { encodeBytesField } from "../../../base/protobuf.ts";
 import type { TraceFields } from "../../../ports/trace-context.ts";
 import { eventError, META_BYTES_MAX } from "./event-error.ts";
 import type { EventList } from "./event-list.ts";
@@ -21,7 +21,10 @@ const reader = new FieldReader();
 export function traceEntries(fields: TraceFields): Buffer {
   return Buffer.concat(
     Object.entries(fields).map(([name, value]) => {
-      return bytesField(META, Buffer.concat([bytesField(1, name), bytesField(2, value)]));
+      return encodeBytesField(
+        META,
+        Buffer.concat([encodeBytesField(1, name), encodeBytesField(2, value)]),
+      );
     }),
   );
 }

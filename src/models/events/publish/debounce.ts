@@ -8,7 +8,7 @@
  *   100  the time at which the first event of this series of replacements was published
  *   101  the real due time of a successor (successors.ts), which is stored as due at SUCCESSOR_DUE_TIME
  */
-import { varintField } from "../../../base/protobuf.ts";
+import { encodeVarintField } from "../../../base/protobuf.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { isUnfinished } from "../changes/event-state.ts";
 import type { FiredStates } from "../changes/fired-states.ts";
@@ -76,7 +76,11 @@ export function applyDebounce(
   const kept = keepTime === true ? waiting[0]?.at : undefined;
   const at = Math.min(kept ?? scheduleTime(event, 0, event.length), since + maxWaitMs);
   const isSuccessor = replace === "unless-running" && waiting.length < predecessors.length;
-  const marked = Buffer.concat([event, varintField(SINCE, since), varintField(INTENDED_AT, at)]);
+  const marked = Buffer.concat([
+    event,
+    encodeVarintField(SINCE, since),
+    encodeVarintField(INTENDED_AT, at),
+  ]);
   return {
     bytes: withScheduleTime(marked, isSuccessor ? SUCCESSOR_DUE_TIME : at),
     at,

@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU48 } from "../../../base/key.ts";
-import { bytesField } from "../../../base/protobuf.ts";
+import { encodeBytesField } from "../../../base/protobuf.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { FiredStates } from "../changes/fired-states.ts";
 import type { Delivery } from "../groups/group.ts";
@@ -121,7 +121,7 @@ function withDebounce(tx: Transaction, parts: ReplacementParts, events: Replacem
   const spared = new Set<Key>();
   if (!isDebounced(debounce)) return { stored: list, spared };
   const states = new FiredStates(tx, parts.open);
-  const messages = Array.from({ length: list.count }, () => bytesField(1, ""));
+  const messages = Array.from({ length: list.count }, () => encodeBytesField(1, ""));
   for (const { topic: ref, id, item } of eventsOf(list, namespaceId)) {
     const topic = parts.catalog.ensure(tx, ref);
     const predecessors = predecessorsAt(tx, states, parts.changes.placesOf(topic, id, tx));
@@ -130,7 +130,7 @@ function withDebounce(tx: Transaction, parts: ReplacementParts, events: Replacem
       ...debounce,
       now: tx.now,
     });
-    messages[item] = bytesField(1, bytes);
+    messages[item] = encodeBytesField(1, bytes);
     list.at[item] = at;
     if (!isSuccessor) continue;
     for (const each of predecessors) if (each.holder !== undefined) spared.add(locationKey(each));

@@ -8,7 +8,7 @@
  */
 import type { Key } from "../../../base/key.ts";
 import { readKeyU48 } from "../../../base/key.ts";
-import { pushTo } from "../../../base/maps.ts";
+import { pushToMapList } from "../../../base/maps.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -123,7 +123,8 @@ export class BatchMaintenance implements Sleeper {
     const byTopic = new Map<string, BatchSweepRequest["children"][number][]>();
     for (const [at, [topic, id]] of names.entries()) {
       const index = chunk * CHILDREN_PER_CHUNK + at;
-      if (tx.get(batchKeys.end(number, index)) === undefined) pushTo(byTopic, topic, [index, id]);
+      if (tx.get(batchKeys.end(number, index)) === undefined)
+        pushToMapList(byTopic, topic, [index, id]);
     }
     const sweep = { number, lastTopicId, cancels: batch.cancelsRest && batch.dead > 0 };
     for (const [topic, children] of byTopic) {

@@ -6,7 +6,7 @@
  * RUN_INTERVAL_MS ahead. touch() brings it forward when events have fired or were settled.
  */
 import { CronosError } from "../../../base/errors.ts";
-import { partlyApplied } from "../../../base/outcome.ts";
+import { partlyAppliedError } from "../../../base/outcome.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Alarm, Sleeper } from "../timing/alarm.ts";
@@ -144,7 +144,7 @@ export class RetentionRunner implements Sleeper {
     const run = this.#running
       .then(() => this.#run(options, result))
       .catch((error: unknown) => {
-        throw result.eventsRemoved > 0 ? partlyApplied(error) : error;
+        throw result.eventsRemoved > 0 ? partlyAppliedError(error) : error;
       });
     this.#running = run.catch(() => undefined);
     return run;

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { PartitionFixture } from "../../../../test/support/partition-fixture.ts";
 import { shardTimeMs } from "../../../base/ids.ts";
 import { keyU48 } from "../../../base/key.ts";
-import { bytesField } from "../../../base/protobuf.ts";
+import { encodeBytesField } from "../../../base/protobuf.ts";
 import { Block, blockSize, writeBlock } from "../topics/block.ts";
 import { appendFiredLog, readFiredLog } from "../topics/fired.ts";
 import { findStoredEvent } from "../topics/lookup.ts";
@@ -200,7 +200,7 @@ test("removeFiredEvents() keeps an id however its field was encoded", () => {
   const { partition, store } = fixture;
   const id = Buffer.from("identity");
   const field = Buffer.concat([Buffer.from([0x8a, 0x00, 0x80 + id.length, 0x00]), id]);
-  const bytes = Buffer.concat([bytesField(3, "payload"), bytesField(1, "old"), field]);
+  const bytes = Buffer.concat([encodeBytesField(3, "payload"), encodeBytesField(1, "old"), field]);
   store.run((tx) => {
     const row = tx.reserve(partition.blocksPrefix + keyU48(0), blockSize(1, true, bytes.length));
     const source = { bytes, createdAt: 1, count: 1, start: () => 0, end: () => bytes.length };

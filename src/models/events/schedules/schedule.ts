@@ -9,7 +9,7 @@ import { isBytes } from "../../../base/any-realm.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { keyU48Max } from "../../../base/key.ts";
 import { mixBits } from "../../../base/mix-bits.ts";
-import { textOfNumber } from "../../../base/number-text.ts";
+import { stringifyIfNumber } from "../../../base/number-text.ts";
 import { checkWellFormed } from "../../../base/well-formed.ts";
 import { checkCronRule } from "./cron.ts";
 import {
@@ -139,7 +139,7 @@ export function scheduleDefinition(input: ScheduleInput): ScheduleDefinition {
   if (!Number.isInteger(priority) || Math.abs(priority) > PRIORITY_MAX) {
     refuse("priority", `an integer from -${PRIORITY_MAX} to ${PRIORITY_MAX}`, priority);
   }
-  const payload = payloadBytes(textOfNumber(input.payload));
+  const payload = payloadBytes(stringifyIfNumber(input.payload));
   const tags = checkedMeta(topic, meta);
   return {
     topic,
@@ -208,7 +208,7 @@ function checkedMeta(topic: string, meta: unknown): Record<string, string> {
   let bytes = Buffer.byteLength(topic) + idBytesMax;
   const tags: Record<string, string> = {};
   for (const [key, given] of Object.entries(meta)) {
-    const value = textOfNumber(given);
+    const value = stringifyIfNumber(given);
     if (typeof value !== "string") refuse(`meta.${key}`, "a string", value);
     for (const text of [key, value]) checkWellFormed("Schedule meta", text);
     bytes += Buffer.byteLength(key) + Buffer.byteLength(value) + metaEntryBytes;

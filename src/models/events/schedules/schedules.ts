@@ -13,7 +13,7 @@
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import type { Key } from "../../../base/key.ts";
 import { keyU8 } from "../../../base/key.ts";
-import { zoneRules } from "../../../ports/zone-rules.ts";
+import { timeZoneDataVersion } from "../../../ports/zone-rules.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import { isSameRule, nextInstant } from "./cron.ts";
@@ -129,7 +129,11 @@ export interface NextScheduleRun {
 export function readNextScheduleRun([key, value]: Row): NextScheduleRun | undefined {
   if (!key.endsWith(progressEnding)) return undefined;
   const { nextAt, zones } = readJson<ScheduleProgress>(value);
-  return { key: key.slice(0, -progressSuffix.length), nextAt, isZoned: zones === zoneRules };
+  return {
+    key: key.slice(0, -progressSuffix.length),
+    nextAt,
+    isZoned: zones === timeZoneDataVersion,
+  };
 }
 
 /** Publishes events as part of the operation, except those whose id is known. */
@@ -258,7 +262,7 @@ export function correctStoredSchedule(
   if (schedule === undefined) return undefined;
   const before = schedule.progress;
   const progress = correctScheduleProgress(schedule, { now, latest: tx.now });
-  if (progress !== before || before.zones !== zoneRules) writeProgress(tx, key, progress);
+  if (progress !== before || before.zones !== timeZoneDataVersion) writeProgress(tx, key, progress);
   return { key, nextAt: progress.nextAt, isZoned: true };
 }
 
@@ -292,7 +296,7 @@ function writeSchedule(tx: Transaction, key: Key, schedule: StoredSchedule): Sch
 
 /** Stores the progress with the time zone database's version. Undefined fields are omitted. */
 function writeProgress(tx: Transaction, key: Key, progress: ScheduleProgress): void {
-  tx.put(key + progressSuffix, jsonValue({ ...progress, zones: zoneRules }));
+  tx.put(key + progressSuffix, jsonValue({ ...progress, zones: timeZoneDataVersion }));
 }
 
 /** Converts a stored schedule to the form that is returned to callers. */

@@ -5,7 +5,7 @@
  * These are rejected, because a rule must mean the same everywhere.
  */
 import { editDistance } from "../../../base/nearest-name.ts";
-import { namedZone, townOf } from "../../../base/time-zone.ts";
+import { findTimeZone, cityOfTimeZone } from "../../../base/time-zone.ts";
 import { didYouMean, invalidRuleError } from "./invalid-rule.ts";
 
 /** The three-letter names that exist in the IANA database. */
@@ -25,7 +25,7 @@ export function checkTimeZone(timeZone: unknown): void {
 function isTimeZone(name: string): boolean {
   if (name.length > 64) return false;
   if (name.length === 3 && !abbreviations.test(name)) return false;
-  return namedZone(name) !== undefined;
+  return findTimeZone(name) !== undefined;
 }
 
 /** Returns the zone that an invalid name most likely means. */
@@ -36,7 +36,7 @@ function meantZone(text: string): string | undefined {
   if (letters === "z") return "UTC";
   // European zones are named after their winter time, so CEST means CET.
   if (/^[cew]est$/.test(letters)) return `${letters[0]}et`.toUpperCase();
-  if (/^\s*[a-z]{3}\s*$/i.test(text)) return namedZone(letters)?.name;
+  if (/^\s*[a-z]{3}\s*$/i.test(text)) return findTimeZone(letters)?.name;
   if (letters.length < 4) return undefined;
   const zones = Intl.supportedValuesOf("timeZone");
   // Allow only one wrong letter. With more, the name may well be another town.
@@ -44,7 +44,7 @@ function meantZone(text: string): string | undefined {
     const isAsLong = Math.abs(name.length - letters.length) <= 1;
     return isAsLong && letters.length > 4 && editDistance(name, letters) === 1;
   };
-  const namesOf = (zone: string): readonly string[] => [zone, townOf(zone)].map(lettersOf);
+  const namesOf = (zone: string): readonly string[] => [zone, cityOfTimeZone(zone)].map(lettersOf);
   return (
     zones.find((zone) => namesOf(zone).includes(letters)) ??
     zones.find((zone) => namesOf(zone).some(isNear))
@@ -55,7 +55,7 @@ function meantZone(text: string): string | undefined {
 function zoneOfOffset(isAhead: boolean, hours: number): string | undefined {
   if (hours === 0) return "UTC";
   const zone = `Etc/GMT${isAhead ? "-" : "+"}${hours}`;
-  return namedZone(zone) === undefined ? undefined : zone;
+  return findTimeZone(zone) === undefined ? undefined : zone;
 }
 
 function lettersOf(text: string): string {

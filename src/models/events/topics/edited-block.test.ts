@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { bytesField, varintField } from "../../../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
 import { Block, blockSize, writeBlock } from "./block.ts";
 import { editBlock } from "./edited-block.ts";
 import type { BlockChange } from "./edited-block.ts";
@@ -9,8 +9,8 @@ import { scheduleTime } from "../messages/schedule-time.ts";
 const createdAt = 77;
 
 function event(k: number, payloadBytes: number): Buffer {
-  const payload = bytesField(3, Buffer.alloc(payloadBytes, k));
-  return Buffer.concat([bytesField(1, `id${k}`), varintField(2, 1000 + k), payload]);
+  const payload = encodeBytesField(3, Buffer.alloc(payloadBytes, k));
+  return Buffer.concat([encodeBytesField(1, `id${k}`), encodeVarintField(2, 1000 + k), payload]);
 }
 
 function blockOf(events: readonly Buffer[], dueOf: (k: number) => number): Block {

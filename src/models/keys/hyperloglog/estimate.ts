@@ -6,7 +6,7 @@ export const REGISTERS = 2 ** INDEX_BITS;
 export const RANK_BITS = 64 - INDEX_BITS;
 
 /** `histogram` has the number of registers with each value. */
-export function estimate(histogram: Uint32Array): number {
+export function estimateCardinality(histogram: Uint32Array): number {
   const share = (rank: number): number => (histogram[rank] as number) / REGISTERS;
   let sum = REGISTERS * tau(1 - share(RANK_BITS + 1));
   for (let rank = RANK_BITS; rank > 0; rank--) sum = (sum + (histogram[rank] as number)) / 2;

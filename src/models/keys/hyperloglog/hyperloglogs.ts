@@ -3,7 +3,7 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { keyTypes, stringValue } from "../header.ts";
-import { changed, findForWrite, putHeader, requireType } from "../keys.ts";
+import { notifyKeyChanged, findHeaderForWrite, putHeader, requireType } from "../keys.ts";
 import type { KeyContext } from "../keys.ts";
 import { getString } from "../strings.ts";
 import { Sketch } from "./sketch.ts";
@@ -50,13 +50,13 @@ function update(
   keys: KeyContext,
   { key, change }: { readonly key: Key; readonly change: (sketch: Sketch) => boolean },
 ): boolean {
-  const before = findForWrite(tx, keys, key);
+  const before = findHeaderForWrite(tx, keys, key);
   const type = keyTypes.string;
   requireType(before, type);
   const sketch = new Sketch(before && stringValue(before));
   if (!change(sketch) && before !== undefined) return false;
   const value = sketch.encode();
   putHeader(tx, keys, { key, type, before, expiry: "keep", bodyBytes: value.length }).set(value);
-  changed(tx, keys, { event: "pfadd", key });
+  notifyKeyChanged(tx, keys, { event: "pfadd", key });
   return true;
 }

@@ -3,12 +3,12 @@
 const FACTOR_HIGH = 0xc6a4a793;
 const FACTOR_LOW = 0x5bd1e995;
 
-export interface Halves {
+export interface Uint64Halves {
   high: number;
   low: number;
 }
 
-export function murmur64(bytes: Uint8Array, seed: number): Halves {
+export function murmur64(bytes: Uint8Array, seed: number): Uint64Halves {
   const hash = { high: 0, low: bytes.length };
   multiply(hash);
   hash.low ^= seed;
@@ -39,11 +39,11 @@ function wordAt(bytes: Uint8Array, start: number): number {
 }
 
 /** Computes x ^= x >> 47 on the 64-bit value. */
-function fold(x: Halves): void {
+function fold(x: Uint64Halves): void {
   x.low ^= x.high >>> 15;
 }
 
-function multiply(x: Halves): void {
+function multiply(x: Uint64Halves): void {
   const { high, low } = x;
   // Products of 16 and 32 bits are exact in a double.
   const upper = (low >>> 16) * FACTOR_LOW + Math.floor(((low & 0xffff) * FACTOR_LOW) / 0x10000);

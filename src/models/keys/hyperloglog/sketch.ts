@@ -8,7 +8,7 @@
  *              1vvvvvnn                      n registers with the value v
  */
 import { KeyError } from "../key-error.ts";
-import { estimate, INDEX_BITS, RANK_BITS, REGISTERS } from "./estimate.ts";
+import { estimateCardinality, INDEX_BITS, RANK_BITS, REGISTERS } from "./estimate.ts";
 import { murmur64 } from "./murmur64.ts";
 
 const HEADER_BYTES = 16;
@@ -52,7 +52,7 @@ export class Sketch {
     const histogram = new Uint32Array(64);
     this.#forEach((_index, rank) => (histogram[rank] as number)++);
     histogram[0] = REGISTERS - histogram.reduce((sum, count) => sum + count);
-    return Math.min(estimate(histogram), Number.MAX_SAFE_INTEGER);
+    return Math.min(estimateCardinality(histogram), Number.MAX_SAFE_INTEGER);
   }
 
   encode(): Buffer {

@@ -15,8 +15,8 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
-import { damagedList, PieceTree } from "./piece-tree.ts";
-import type { Piece, Span } from "./piece-tree.ts";
+import { corruptListError, PieceTree } from "./piece-tree.ts";
+import type { ListPiece, IndexSpan } from "./piece-tree.ts";
 
 /**
  * The number of positions in a lane, chosen to fit V8's small integers. A lane fills from the
@@ -57,7 +57,7 @@ export class List {
   }
 
   /** Yields the elements in a span. The list must not be modified during the iteration. */
-  *values({ from, to }: Span, reverse: boolean): Generator<Uint8Array, void> {
+  *values({ from, to }: IndexSpan, reverse: boolean): Generator<Uint8Array, void> {
     for (let done = 0; done < to - from;) {
       const { piece, offset } = this.#pieces.find(reverse ? to - 1 - done : from + done);
       const position = piece.start + offset;
@@ -77,7 +77,7 @@ export class List {
         done++;
         yield value;
       }
-      if (done < expected) throw damagedList(`${expected - done} elements are missing`);
+      if (done < expected) throw corruptListError(`${expected - done} elements are missing`);
     }
   }
 
@@ -90,7 +90,7 @@ export class List {
     this.#collection.count += values.length;
   }
 
-  remove(tx: Transaction, span: Span): void {
+  remove(tx: Transaction, span: IndexSpan): void {
     if (span.to <= span.from) return;
     const pieces = this.#pieces.remove(span);
     const count = span.to - span.from;
@@ -108,7 +108,7 @@ export class List {
     this.#collection.save(tx, event);
   }
 
-  #allocate(index: number, count: number): Piece {
+  #allocate(index: number, count: number): ListPiece {
     const isAtEnd = index === 0 || index === this.length;
     if (index > 0) {
       const { piece, offset } = this.#pieces.find(index - 1);
@@ -123,28 +123,29 @@ export class List {
     return { count, id: this.#pieces.newId(), start: POSITIONS / 2 };
   }
 
-  #isFree({ id, start }: Piece): boolean {
+  #isFree({ id, start }: ListPiece): boolean {
     return this.#view.get(this.#row(id, start)) === undefined;
   }
 
   #read(lane: number, position: number): Uint8Array {
     const value = this.#view.get(this.#row(lane, position));
-    if (value === undefined) throw damagedList(`element ${position} of lane ${lane} is missing`);
+    if (value === undefined)
+      throw corruptListError(`element ${position} of lane ${lane} is missing`);
     return value;
   }
 
   #row(lane: number, position: number): Key {
-    return joinKey(this.#collection.prefix, elementTail(lane, position));
+    return joinKey(this.#collection.prefix, elementKeySuffix(lane, position));
   }
 }
 
-export function elementTail(lane: number, position: number): Key {
+export function elementKeySuffix(lane: number, position: number): Key {
   return keyU48(lane) + keyU32(position);
 }
 
 /** Merges the pieces of each lane into one range, from its first piece to its last. */
-function byLane(pieces: readonly Piece[]): readonly Piece[] {
-  const lanes = new Map<number, Piece>();
+function byLane(pieces: readonly ListPiece[]): readonly ListPiece[] {
+  const lanes = new Map<number, ListPiece>();
   for (const { count, id, start } of pieces) {
     const first = lanes.get(id)?.start ?? start;
     lanes.set(id, { count: start + count - first, id, start: first });

@@ -8,7 +8,7 @@ import { KeyError, noSuchKey } from "../key-error.ts";
 import type { KeyContext } from "../keys.ts";
 import { ResultLimit } from "../result-limit.ts";
 import { List } from "./list.ts";
-import type { Span } from "./piece-tree.ts";
+import type { IndexSpan } from "./piece-tree.ts";
 
 export type ListEnd = "left" | "right";
 
@@ -52,7 +52,7 @@ export function getElements(view: ReadView, keys: KeyContext, range: ListRange):
   return list === undefined ? [] : collect(list, spanIn(list, range), false);
 }
 
-export interface Search {
+export interface ListSearch {
   readonly value: Uint8Array;
   /**
    * The number of the first match to return, starting at 1. A negative rank searches from the
@@ -65,7 +65,11 @@ export interface Search {
 }
 
 /** Implements LPOS. Returns the indexes of the matches. */
-export function findElements(view: ReadView, keys: KeyContext, search: Search & Element): number[] {
+export function findElements(
+  view: ReadView,
+  keys: KeyContext,
+  search: ListSearch & Element,
+): number[] {
   const list = readList(view, keys, search.key);
   const limit = new ResultLimit();
   return Array.from(list === undefined ? [] : matches(list, search), (index) => {
@@ -74,7 +78,7 @@ export function findElements(view: ReadView, keys: KeyContext, search: Search & 
   });
 }
 
-export interface Push {
+export interface ListPush {
   readonly key: Key;
   readonly end: ListEnd;
   readonly values: readonly Uint8Array[];
@@ -82,7 +86,7 @@ export interface Push {
 }
 
 /** Implements LPUSH, RPUSH, LPUSHX and RPUSHX. Returns the new length. */
-export function pushElements(tx: Transaction, keys: KeyContext, push: Push): number {
+export function pushElements(tx: Transaction, keys: KeyContext, push: ListPush): number {
   const list = openList(tx, keys, push.key);
   if (push.values.length > 0 && (list.length > 0 || push.onlyIfExists !== true)) {
     pushTo(tx, list, push);
@@ -106,7 +110,7 @@ export function popElements(
   return values;
 }
 
-export interface Move {
+export interface ListMove {
   readonly source: Key;
   readonly destination: Key;
   readonly from: ListEnd;
@@ -114,7 +118,11 @@ export interface Move {
 }
 
 /** Implements LMOVE. Returns the moved element, or undefined if the source does not exist. */
-export function moveElement(tx: Transaction, keys: KeyContext, move: Move): Uint8Array | undefined {
+export function moveElement(
+  tx: Transaction,
+  keys: KeyContext,
+  move: ListMove,
+): Uint8Array | undefined {
   const { destination: key } = move;
   const source = findList(tx, keys, move.source);
   if (source === undefined) return undefined;
@@ -217,7 +225,7 @@ function openList(tx: Transaction, keys: KeyContext, key: Key): List {
   return new List(tx, Collection.open(tx, keys, { key, type }));
 }
 
-function pushTo(tx: Transaction, list: List, { end, values }: Push): void {
+function pushTo(tx: Transaction, list: List, { end, values }: ListPush): void {
   if (end === "right") list.insert(tx, list.length, values);
   else list.insert(tx, 0, values.length === 1 ? values : values.toReversed());
   list.save(tx, end === "left" ? "lpush" : "rpush");
@@ -227,7 +235,7 @@ function popEvent(end: ListEnd): string {
   return end === "left" ? "lpop" : "rpop";
 }
 
-function* matches(list: List, search: Search): Generator<number, void> {
+function* matches(list: List, search: ListSearch): Generator<number, void> {
   const { value, rank, count, comparedMax } = search;
   const reverse = rank < 0;
   const span = spanAt(list, reverse ? "right" : "left", comparedMax || list.length);
@@ -248,7 +256,7 @@ function isSame(a: Uint8Array, b: Uint8Array): boolean {
   return length === b.length && a[length - 1] === b[length - 1] && Buffer.compare(a, b) === 0;
 }
 
-function collect(list: List, span: Span, reverse: boolean): Uint8Array[] {
+function collect(list: List, span: IndexSpan, reverse: boolean): Uint8Array[] {
   if (span.to - span.from === 1) return [list.get(span.from)];
   const limit = new ResultLimit();
   const values: Uint8Array[] = [];
@@ -264,14 +272,14 @@ function indexIn({ length }: List, index: number): number | undefined {
   return at >= 0 && at < length ? at : undefined;
 }
 
-function spanIn({ length }: List, { start, stop }: ListRange): Span {
+function spanIn({ length }: List, { start, stop }: ListRange): IndexSpan {
   const from = Math.max(0, start < 0 ? length + start : start);
   const to = Math.min(length, (stop < 0 ? length + stop : stop) + 1);
   return from < to ? { from, to } : { from: 0, to: 0 };
 }
 
 /** Up to `count` elements at one end. */
-function spanAt({ length }: List, end: ListEnd, count: number): Span {
+function spanAt({ length }: List, end: ListEnd, count: number): IndexSpan {
   const taken = Math.min(count, length);
   return end === "left" ? { from: 0, to: taken } : { from: length - taken, to: length };
 }

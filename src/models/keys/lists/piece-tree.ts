@@ -21,25 +21,25 @@ const ENTRIES_MAX = 16;
 const ENTRY_BYTES = 16;
 const ROOT_AT = 7;
 
-export interface Piece {
+export interface ListPiece {
   readonly count: number;
   /** The id of the lane or, in an inner node, of the child node. */
   readonly id: number;
   readonly start: number;
 }
 
-type Entries = readonly Piece[];
+type Entries = readonly ListPiece[];
 
 /** Indexes of elements: from <= index < to. */
-export interface Span {
+export interface IndexSpan {
   readonly from: number;
   readonly to: number;
 }
 
-interface Splice extends Span {
+interface Splice extends IndexSpan {
   /** The piece to insert. It may be set only if the span is empty. */
-  readonly inserted: Piece | undefined;
-  readonly removed: Piece[];
+  readonly inserted: ListPiece | undefined;
+  readonly removed: ListPiece[];
 }
 
 export class PieceTree {
@@ -67,12 +67,12 @@ export class PieceTree {
   /**
    * Returns the piece that contains the element at `index`, and the element's offset in that piece.
    */
-  find(index: number): { readonly piece: Piece; readonly offset: number } {
+  find(index: number): { readonly piece: ListPiece; readonly offset: number } {
     let entries = this.#root;
     let offset = index;
     for (let height = this.#height, at = 0; ;) {
       const piece = entries[at++];
-      if (piece === undefined) throw damagedList(`no piece has index ${index}`);
+      if (piece === undefined) throw corruptListError(`no piece has index ${index}`);
       if (offset >= piece.count) offset -= piece.count;
       else if (height-- === 0) return { piece, offset };
       else {
@@ -83,7 +83,7 @@ export class PieceTree {
   }
 
   /** Yields all pieces in order, with undefined in the place of each missing node. */
-  *remainingPieces(entries = this.#root, height = this.#height): Generator<Piece | undefined> {
+  *remainingPieces(entries = this.#root, height = this.#height): Generator<ListPiece | undefined> {
     if (height === 0) return yield* entries;
     for (const { id } of entries) {
       if (this.#view.get(this.#prefix + keyU48(id)) === undefined) yield undefined;
@@ -91,13 +91,13 @@ export class PieceTree {
     }
   }
 
-  insert(index: number, inserted: Piece): void {
+  insert(index: number, inserted: ListPiece): void {
     this.#spliceRoot({ from: index, to: index, inserted, removed: [] });
   }
 
   /** Returns the removed pieces, in order. */
-  remove({ from, to }: Span): readonly Piece[] {
-    const removed: Piece[] = [];
+  remove({ from, to }: IndexSpan): readonly ListPiece[] {
+    const removed: ListPiece[] = [];
     this.#spliceRoot({ from, to, inserted: undefined, removed });
     return removed;
   }
@@ -134,7 +134,7 @@ export class PieceTree {
   #splice(entries: Entries, height: number, splice: Splice): Entries {
     if (height === 0) return splicePieces(entries, splice);
     const { inserted, removed } = splice;
-    const result: Piece[] = [];
+    const result: ListPiece[] = [];
     let { from, to } = splice;
     for (const entry of entries) {
       // An insertion between two nodes goes to the end of the first.
@@ -170,17 +170,17 @@ export class PieceTree {
     const changed = this.#changed?.get(id);
     if (changed !== undefined) return changed;
     const row = this.#view.get(this.#prefix + keyU48(id));
-    if (row === undefined) throw damagedList(`node ${id} is missing`);
+    if (row === undefined) throw corruptListError(`node ${id} is missing`);
     return decode(asBuffer(row), 0);
   }
 }
 
-export function damagedList(reason: string): CronosError {
+export function corruptListError(reason: string): CronosError {
   return new CronosError("CORRUPTION", `Cannot read a list: ${reason}`);
 }
 
 function splicePieces(pieces: Entries, splice: Splice): Entries {
-  const result: Piece[] = [];
+  const result: ListPiece[] = [];
   let { from, to, inserted } = splice;
   for (const { count, id, start } of pieces) {
     const cutFrom = Math.min(Math.max(from, 0), count);
@@ -202,7 +202,7 @@ function splicePieces(pieces: Entries, splice: Splice): Entries {
 }
 
 /** Appends a piece, merging it into the last piece if the two are contiguous. */
-function append(pieces: Piece[], piece: Piece): void {
+function append(pieces: ListPiece[], piece: ListPiece): void {
   const last = pieces.at(-1);
   if (last?.id === piece.id && last.start + last.count === piece.start) {
     pieces[pieces.length - 1] = { count: last.count + piece.count, id: last.id, start: last.start };
@@ -210,7 +210,7 @@ function append(pieces: Piece[], piece: Piece): void {
 }
 
 function decode(bytes: Buffer, from: number): Entries {
-  const entries: Piece[] = [];
+  const entries: ListPiece[] = [];
   for (let at = from; at < bytes.length; at += ENTRY_BYTES) {
     const count = bytes.readUIntLE(at, 6);
     entries.push({ count, id: bytes.readUIntLE(at + 6, 6), start: bytes.readInt32LE(at + 12) });

@@ -8,12 +8,12 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import { Collection } from "../collection.ts";
 import { listFields } from "../hashes.ts";
 import { keyTypes, stringValue } from "../header.ts";
-import { typeRowOf } from "../key-types.ts";
+import { keyTypeInfoOfHeader } from "../key-types.ts";
 import { readHeader } from "../keys.ts";
 import type { KeyContext } from "../keys.ts";
 import { List } from "../lists/list.ts";
 import { readSet } from "../sets/sets.ts";
-import { readSorted } from "../sorted/sorted-sets.ts";
+import { readSortedSet } from "../sorted/sorted-sets.ts";
 import { Stream } from "../streams/stream.ts";
 import { withFooter } from "./payload-footer.ts";
 import { RdbOutput } from "./rdb-output.ts";
@@ -29,7 +29,7 @@ const PAGE_FIELDS = 16;
 export function dumpKey(view: ReadView, keys: KeyContext, key: Key): Buffer | undefined {
   const header = readHeader(view, keys, key);
   if (header === undefined) return undefined;
-  const { name, size } = typeRowOf(header);
+  const { name, size } = keyTypeInfoOfHeader(header);
   const out = new RdbOutput().raw([rdbTypes[name]]);
   if (name === "stream") writeStream(out, must(Stream.read(view, keys, key)));
   else out.length(size(header));
@@ -42,7 +42,7 @@ export function dumpKey(view: ReadView, keys: KeyContext, key: Key): Buffer | un
   } else if (name === "set") {
     for (const member of must(readSet(view, keys, key)).members()) out.text(member);
   } else if (name === "zset") {
-    for (const { member, score } of must(readSorted(view, keys, key)).all()) {
+    for (const { member, score } of must(readSortedSet(view, keys, key)).all()) {
       out.text(member).reserve(8).writeDoubleLE(score);
     }
   }

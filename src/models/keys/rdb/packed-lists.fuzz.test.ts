@@ -4,7 +4,7 @@ import fc from "fast-check";
 import { rounds, testSeed } from "../../../../test/support/torture.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { listpackEntries, ziplistEntries, zipmapEntries } from "./packed-lists.ts";
-import { unpackedLzf } from "./rdb-input.ts";
+import { decompressLzf } from "./rdb-input.ts";
 
 /** Texts whose length, alone or with its header, is at a boundary of a format. */
 const texts = fc.array(
@@ -68,7 +68,7 @@ test("packed lists are read at every boundary of their lengths, and refused when
 
 test("any bytes give a value or INVALID_ARGUMENT", () => {
   const property = fc.property(fc.uint8Array({ maxLength: 40 }), fc.nat(), (given, size) => {
-    const lzf = (bytes: Buffer) => assert.equal(unpackedLzf(bytes, size).length, size);
+    const lzf = (bytes: Buffer) => assert.equal(decompressLzf(bytes, size).length, size);
     for (const read of [...formats.map((format) => format.read), lzf]) {
       try {
         read(Buffer.from([...given, 0xff]));

@@ -7,7 +7,7 @@
  *   zipmap (before 2.6)        a count, entries, FF; an entry starts with its length, 1 or 5 bytes.
  *                              A value then has a count of unused bytes, which follow it
  */
-import { damaged } from "./rdb-input.ts";
+import { invalidDumpError } from "./rdb-input.ts";
 
 interface Entry {
   readonly value: Buffer;
@@ -53,7 +53,7 @@ function* entriesOf(bytes: Buffer, start: number, read: (at: number) => Entry): 
     }
     if (at !== bytes.length - 1) throw new RangeError("Bytes follow the end");
   } catch {
-    throw damaged("a packed list is wrong");
+    throw invalidDumpError("a packed list is wrong");
   }
 }
 

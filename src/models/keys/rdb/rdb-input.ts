@@ -9,7 +9,7 @@ export const TEXT_BYTES_MAX = 512 * 1024 * 1024;
 /** The highest LZF compression ratio: a 3-byte back reference expands to 264 bytes. */
 const LZF_RATIO_MAX = 88;
 
-export type Reading<Result, Part = never> = Generator<number | Part, Result, Buffer>;
+export type RdbReader<Result, Part = never> = Generator<number | Part, Result, Buffer>;
 
 export class RdbInput {
   readonly #unpackedMax: number;
@@ -20,40 +20,40 @@ export class RdbInput {
     this.#unpackedMax = unpackedMax;
   }
 
-  *length(): Reading<number> {
+  *length(): RdbReader<number> {
     return Number(yield* this.exact());
   }
 
   /** Reads a length without rounding. A 64-bit length is returned as a bigint. */
-  *exact(): Reading<number | bigint> {
+  *exact(): RdbReader<number | bigint> {
     return yield* lengthAfter((yield 1).readUInt8());
   }
 
   /** Reads a string, which may be stored compressed or as an integer. */
-  *text(): Reading<Buffer> {
+  *text(): RdbReader<Buffer> {
     const first = (yield 1).readUInt8();
     if (first < 0xc0) return yield Number(yield* lengthAfter(first));
     const form = first & 0x3f;
     if (form < 3) return Buffer.from(String((yield 2 ** form).readIntLE(0, 2 ** form)));
-    if (form !== 3) throw damaged(`it has a text of the unknown form ${form}`);
+    if (form !== 3) throw invalidDumpError(`it has a text of the unknown form ${form}`);
     const packed = yield* this.length();
     const size = yield* this.length();
-    if (size > TEXT_BYTES_MAX) throw damaged(`it has a text of ${size} bytes`);
+    if (size > TEXT_BYTES_MAX) throw invalidDumpError(`it has a text of ${size} bytes`);
     if ((this.#unpacked += size) > this.#unpackedMax) throw dumpTooLarge(this.#unpackedMax);
-    return unpackedLzf(yield packed, size);
+    return decompressLzf(yield packed, size);
   }
 }
 
-function* lengthAfter(first: number): Reading<number | bigint> {
+function* lengthAfter(first: number): RdbReader<number | bigint> {
   if (first < 0x40) return first;
   if (first < 0x80) return ((first & 0x3f) << 8) | (yield 1).readUInt8();
   if (first === 0x80) return (yield 4).readUInt32BE();
   if (first === 0x81) return (yield 8).readBigUInt64BE();
-  if (first >= 0xc0) throw damaged("it has a text where a length is expected");
-  throw damaged(`it has a length of the unknown form ${first}`);
+  if (first >= 0xc0) throw invalidDumpError("it has a text where a length is expected");
+  throw invalidDumpError(`it has a length of the unknown form ${first}`);
 }
 
-export function damaged(reason: string): CronosError {
+export function invalidDumpError(reason: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", `The dump cannot be read: ${reason}`);
 }
 
@@ -63,15 +63,16 @@ export function dumpTooLarge(bytesMax: number): CronosError {
 }
 
 /** Decompresses LZF, which consists of literal runs and back references. */
-export function unpackedLzf(packed: Buffer, size: number): Buffer {
-  if (size > packed.length * LZF_RATIO_MAX) throw damaged("a packed text is wrong");
+export function decompressLzf(packed: Buffer, size: number): Buffer {
+  if (size > packed.length * LZF_RATIO_MAX) throw invalidDumpError("a packed text is wrong");
   const result = Buffer.alloc(size);
   let at = 0;
   let to = 0;
   while (at < packed.length) {
     const sign = packed[at++] ?? 0;
     if (sign < 32) {
-      if (at + sign >= packed.length || to + sign >= size) throw damaged("a packed text is wrong");
+      if (at + sign >= packed.length || to + sign >= size)
+        throw invalidDumpError("a packed text is wrong");
       to += packed.copy(result, to, at, at + sign + 1);
       at += sign + 1;
       continue;
@@ -79,10 +80,10 @@ export function unpackedLzf(packed: Buffer, size: number): Buffer {
     let count = (sign >> 5) + 2;
     if (count === 9) count += packed[at++] ?? 0;
     let from = to - ((sign & 0x1f) << 8) - (packed[at++] ?? 0) - 1;
-    if (from < 0 || to + count > size) throw damaged("a packed text is wrong");
+    if (from < 0 || to + count > size) throw invalidDumpError("a packed text is wrong");
     // Copy byte by byte, because a back reference may overlap its own output.
     while (count-- > 0) result[to++] = result[from++] ?? 0;
   }
-  if (to !== size) throw damaged("a packed text is wrong");
+  if (to !== size) throw invalidDumpError("a packed text is wrong");
   return result;
 }

@@ -9,13 +9,13 @@
  */
 import { keyFromBytes } from "../../../base/key.ts";
 import { isInt64Text, parseInt64 } from "../numbers.ts";
-import { addedUpTo } from "../streams/deliveries.ts";
+import { entriesAddedUpTo } from "../streams/deliveries.ts";
 import type { StreamCounters } from "../streams/deliveries.ts";
 import { ID_BYTES, lowestId } from "../streams/stream-id.ts";
 import type { StreamId } from "../streams/stream-id.ts";
 import { listpackEntries } from "./packed-lists.ts";
-import { damaged } from "./rdb-input.ts";
-import type { RdbInput, Reading } from "./rdb-input.ts";
+import { invalidDumpError } from "./rdb-input.ts";
+import type { RdbInput, RdbReader } from "./rdb-input.ts";
 import { entryFlags, rdbTypes } from "./value-parts.ts";
 import type { StreamPart } from "./value-parts.ts";
 
@@ -27,15 +27,15 @@ const TIME_MAX = 2 ** 48 - 1;
  * The stream types of Redis 8. Valkey uses these numbers for other types, so they are accepted only
  * in dump files, which identify the server that wrote them.
  */
-export const newStreamTypes = { withProducers: 26, withReleased: 27 };
+export const redis8StreamTypes = { withProducers: 26, withReleased: 27 };
 
-export function* readStream(input: RdbInput, type: number): Reading<void, StreamPart> {
+export function* readStream(input: RdbInput, type: number): RdbReader<void, StreamPart> {
   let count = 0;
   let firstId = lowestId;
   let highest = lowestId;
   for (let nodes = yield* input.length(); nodes > 0; nodes--) {
     for (const entry of entriesIn(yield* input.text(), yield* input.text())) {
-      if (entry.id <= highest) throw damaged("the entries of a stream are out of order");
+      if (entry.id <= highest) throw invalidDumpError("the entries of a stream are out of order");
       if (count === 0) firstId = entry.id;
       count = count + 1;
       highest = entry.id;
@@ -51,16 +51,16 @@ export function* readStream(input: RdbInput, type: number): Reading<void, Stream
     [maxDeletedId, entriesAdded] = [yield* readId(input), yield* input.length()];
   }
   if (length !== count || lastId < highest || entriesAdded < count || entriesAdded > 2 ** 63) {
-    throw damaged("the counters of a stream do not match its entries");
+    throw invalidDumpError("the counters of a stream do not match its entries");
   }
   yield { kind: "stream", lastId, maxDeletedId, entriesAdded };
   const stream = { length, state: { firstId, lastId, maxDeletedId, entriesAdded } };
   for (let left = yield* input.length(); left > 0; left--) yield* readGroup(input, type, stream);
-  if (type >= newStreamTypes.withProducers) yield* skipProducers(input);
+  if (type >= redis8StreamTypes.withProducers) yield* skipProducers(input);
 }
 
 /** Skips the producer state that Redis 8 stores to detect duplicate entries. */
-function* skipProducers(input: RdbInput): Reading<void> {
+function* skipProducers(input: RdbInput): RdbReader<void> {
   // Two settings come before the producers, and two counters after them.
   for (const _ of [1, 2]) yield* input.length();
   for (let producers = yield* input.length(); producers > 0; producers--) {
@@ -74,21 +74,24 @@ function* skipProducers(input: RdbInput): Reading<void> {
 }
 
 function* entriesIn(base: Buffer, listpack: Buffer) {
-  if (base.length !== ID_BYTES) throw damaged(`a stream has an id of ${base.length} bytes`);
+  if (base.length !== ID_BYTES)
+    throw invalidDumpError(`a stream has an id of ${base.length} bytes`);
   const items = listpackEntries(listpack);
   const text = (): Buffer => {
     const item = items.next();
-    if (item.done === true) throw damaged("a node of a stream ends too early");
+    if (item.done === true) throw invalidDumpError("a node of a stream ends too early");
     return item.value;
   };
   const integer = (): bigint => {
     const item = text();
-    if (!isInt64Text(item)) throw damaged("a stream has a text where a number is expected");
+    if (!isInt64Text(item))
+      throw invalidDumpError("a stream has a text where a number is expected");
     return parseInt64(item);
   };
   const texts = (perField: number): Buffer[] => {
     const count = Number(integer());
-    if (count < 1 || count > FIELDS_MAX) throw damaged(`a stream entry has ${count} fields`);
+    if (count < 1 || count > FIELDS_MAX)
+      throw invalidDumpError(`a stream entry has ${count} fields`);
     return Array.from({ length: count * perField }, text);
   };
   const count = integer() + integer();
@@ -101,17 +104,18 @@ function* entriesIn(base: Buffer, listpack: Buffer) {
     text();
     if ((flags & entryFlags.deleted) === 0) yield { kind: "entry", id, fields } as const;
   }
-  if (items.next().done !== true) throw damaged("a node of a stream has uncounted entries");
+  if (items.next().done !== true)
+    throw invalidDumpError("a node of a stream has uncounted entries");
 }
 
 function* readGroup(
   input: RdbInput,
   type: number,
   stream: StreamCounters,
-): Reading<void, StreamPart> {
+): RdbReader<void, StreamPart> {
   const name = keyFromBytes(yield* input.text());
   const lastId = yield* readId(input);
-  const read = type >= rdbTypes.stream ? yield* input.length() : addedUpTo(stream, lastId);
+  const read = type >= rdbTypes.stream ? yield* input.length() : entriesAddedUpTo(stream, lastId);
   yield { kind: "group", name, lastId, entriesRead: read < 2 ** 63 ? read : -1 };
   const unowned = new Map<StreamId, { deliveredAt: number; deliveries: number }>();
   for (let left = yield* input.length(); left > 0; left--) {
@@ -120,11 +124,12 @@ function* readGroup(
     const deliveries = Math.min(yield* input.length(), Number.MAX_SAFE_INTEGER);
     unowned.set(id, { deliveredAt, deliveries });
   }
-  function* pendingOf(consumer: string): Reading<void, StreamPart> {
+  function* pendingOf(consumer: string): RdbReader<void, StreamPart> {
     for (let left = yield* input.length(); left > 0; left--) {
       const id = keyFromBytes(yield ID_BYTES);
       const delivery = unowned.get(id);
-      if (delivery === undefined) throw damaged("a consumer has an entry that is not pending");
+      if (delivery === undefined)
+        throw invalidDumpError("a consumer has an entry that is not pending");
       unowned.delete(id);
       yield { kind: "pending", id, consumer, ...delivery };
     }
@@ -137,11 +142,11 @@ function* readGroup(
   }
   // Released entries have no consumer. Assign them to an empty name, so that they can still be
   // claimed.
-  if (type >= newStreamTypes.withReleased) yield* pendingOf("");
-  if (unowned.size > 0) throw damaged("a pending entry has no consumer");
+  if (type >= redis8StreamTypes.withReleased) yield* pendingOf("");
+  if (unowned.size > 0) throw invalidDumpError("a pending entry has no consumer");
 }
 
-function* readId(input: RdbInput): Reading<StreamId> {
+function* readId(input: RdbInput): RdbReader<StreamId> {
   return idOf(BigInt(yield* input.exact()), BigInt(yield* input.exact()));
 }
 

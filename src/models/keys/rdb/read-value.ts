@@ -4,13 +4,13 @@
  */
 import { parseDouble } from "../sorted/scores.ts";
 import { listpackEntries, ziplistEntries, zipmapEntries } from "./packed-lists.ts";
-import { damaged } from "./rdb-input.ts";
-import type { RdbInput, Reading } from "./rdb-input.ts";
+import { invalidDumpError } from "./rdb-input.ts";
+import type { RdbInput, RdbReader } from "./rdb-input.ts";
 import { readStream } from "./read-stream.ts";
 import { rdbTypes } from "./value-parts.ts";
 import type { ValuePart } from "./value-parts.ts";
 
-type ValueReader = (input: RdbInput) => Reading<void, ValuePart>;
+type ValueReader = (input: RdbInput) => RdbReader<void, ValuePart>;
 
 const quicklistNodes = { plain: 1, packed: 2 } as const;
 /** The scores that are encoded as reserved values of the length byte. */
@@ -29,7 +29,7 @@ export const valueReaders: Readonly<Record<number, ValueReader>> = {
     const node = yield* input.length();
     if (node === quicklistNodes.plain) yield* plain("list")(input);
     else if (node === quicklistNodes.packed) yield* packed("list", listpackEntries)(input);
-    else throw damaged(`a list has a node of the unknown form ${node}`);
+    else throw invalidDumpError(`a list has a node of the unknown form ${node}`);
   }),
   [rdbTypes.set]: repeated(plain("set")),
   [rdbTypes.setIntset]: packed("set", intsetEntries),
@@ -59,19 +59,22 @@ export const valueReaders: Readonly<Record<number, ValueReader>> = {
  * Runs a reader over a buffer and yields its parts. Throws unless the reader consumes the whole
  * buffer.
  */
-export function* partsIn<Part>(bytes: Buffer, reading: Reading<void, Part>): Generator<Part> {
+export function* readPartsFromBuffer<Part>(
+  bytes: Buffer,
+  reading: RdbReader<void, Part>,
+): Generator<Part> {
   let at = 0;
   for (let step = reading.next(); step.done !== true;) {
     const { value } = step;
     if (typeof value === "number") {
-      if (at + value > bytes.length) throw damaged("it ends too early");
+      if (at + value > bytes.length) throw invalidDumpError("it ends too early");
       step = reading.next(bytes.subarray(at, (at += value)));
     } else {
       yield value;
       step = reading.next();
     }
   }
-  if (at < bytes.length) throw damaged("it has bytes after its end");
+  if (at < bytes.length) throw invalidDumpError("it has bytes after its end");
 }
 
 function plain(kind: "string" | "list" | "set"): ValueReader {
@@ -100,12 +103,12 @@ function packed(
         name = undefined;
       }
     }
-    if (name !== undefined) throw damaged(`a packed ${kind} has an odd number of entries`);
+    if (name !== undefined) throw invalidDumpError(`a packed ${kind} has an odd number of entries`);
   };
 }
 
 function scored(value: Buffer, score: number): ValuePart {
-  if (Number.isNaN(score)) throw damaged("a score is not a number");
+  if (Number.isNaN(score)) throw invalidDumpError("a score is not a number");
   return { kind: "zset", value, score };
 }
 
@@ -113,7 +116,7 @@ function scored(value: Buffer, score: number): ValuePart {
 function* intsetEntries(bytes: Buffer): Generator<Buffer> {
   const size = bytes.length < 8 ? 0 : bytes.readUInt32LE();
   if (![2, 4, 8].includes(size) || bytes.length !== 8 + size * bytes.readUInt32LE(4)) {
-    throw damaged("a set of integers has a wrong size");
+    throw invalidDumpError("a set of integers has a wrong size");
   }
   for (let at = 8; at < bytes.length; at += size) {
     yield Buffer.from(String(size === 8 ? bytes.readBigInt64LE(at) : bytes.readIntLE(at, size)));

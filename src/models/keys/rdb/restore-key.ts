@@ -7,9 +7,9 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { Collection } from "../collection.ts";
 import { setFields } from "../hashes.ts";
 import { keyTypes } from "../header.ts";
-import { silent } from "../key-copies.ts";
+import { withoutNotifications } from "../key-copies.ts";
 import { KeyError } from "../key-error.ts";
-import { changed, findForWrite, putExpiry, removeKey } from "../keys.ts";
+import { notifyKeyChanged, findHeaderForWrite, putExpiry, removeKey } from "../keys.ts";
 import type { KeyContext } from "../keys.ts";
 import { List } from "../lists/list.ts";
 import { MemberSet } from "../sets/member-set.ts";
@@ -18,8 +18,8 @@ import { ConsumerGroup } from "../streams/consumer-group.ts";
 import { Stream } from "../streams/stream.ts";
 import { setString } from "../strings.ts";
 import { withoutFooter } from "./payload-footer.ts";
-import { damaged, RdbInput } from "./rdb-input.ts";
-import { partsIn, valueReaders } from "./read-value.ts";
+import { invalidDumpError, RdbInput } from "./rdb-input.ts";
+import { readPartsFromBuffer, valueReaders } from "./read-value.ts";
 import type { StreamPart, ValuePart } from "./value-parts.ts";
 
 /**
@@ -29,7 +29,7 @@ const UNPACKED_BYTES_MAX = 32 * 1024 * 1024;
 const BATCH_FIELDS = 1000;
 const badData = "ERR Bad data format";
 
-export interface Restore {
+export interface RestoreRequest {
   readonly key: Key;
   readonly payload: Buffer;
   /** The expiry in Unix ms, or 0 for none. */
@@ -37,38 +37,38 @@ export interface Restore {
   readonly replace: boolean;
 }
 
-export function restoreKey(tx: Transaction, keys: KeyContext, restore: Restore): void {
+export function restoreKey(tx: Transaction, keys: KeyContext, restore: RestoreRequest): void {
   const { key, payload, expiry } = restore;
-  const old = findForWrite(tx, keys, key);
+  const old = findHeaderForWrite(tx, keys, key);
   if (old !== undefined) {
     if (!restore.replace) throw new KeyError("BUSYKEY Target key name already exists.");
     removeKey(tx, keys, { key, row: old });
   }
-  const quiet = { space: keys.space, now: keys.now, watcher: silent(keys.watcher) };
+  const quiet = { space: keys.space, now: keys.now, watcher: withoutNotifications(keys.watcher) };
   const builder = new KeyBuilder(tx, quiet, key);
   try {
-    for (const part of partsOfPayload(payload)) builder.add(part);
+    for (const part of decodeDumpPayload(payload)) builder.add(part);
     builder.finish();
   } catch (error) {
     throw isCronosError(error, "INVALID_ARGUMENT") ? new KeyError(badData) : error;
   }
-  const row = findForWrite(tx, keys, key);
+  const row = findHeaderForWrite(tx, keys, key);
   if (row === undefined) throw new KeyError(badData);
   if (expiry !== 0 && expiry <= keys.now) {
     removeKey(tx, keys, { key, row });
-    if (old !== undefined) changed(tx, keys, { event: "del", key });
+    if (old !== undefined) notifyKeyChanged(tx, keys, { event: "del", key });
     return;
   }
   putExpiry(tx, keys, { key, row, expiry });
-  for (const event of ["new", "restore"]) changed(tx, keys, { event, key });
+  for (const event of ["new", "restore"]) notifyKeyChanged(tx, keys, { event, key });
 }
 
-export function partsOfPayload(payload: Buffer): Iterable<ValuePart> {
+export function decodeDumpPayload(payload: Buffer): Iterable<ValuePart> {
   const body = withoutFooter(payload);
   const type = payload.readUInt8();
   const read = valueReaders[type];
   if (read === undefined) throw new KeyError(`${badData}: RDB type ${type} is not supported`);
-  return partsIn(body.subarray(1), read(new RdbInput(UNPACKED_BYTES_MAX)));
+  return readPartsFromBuffer(body.subarray(1), read(new RdbInput(UNPACKED_BYTES_MAX)));
 }
 
 /**
@@ -159,5 +159,5 @@ export class KeyBuilder {
 }
 
 function requireNew(isNew: boolean): void {
-  if (!isNew) throw damaged("a member or a name is repeated");
+  if (!isNew) throw invalidDumpError("a member or a name is repeated");
 }

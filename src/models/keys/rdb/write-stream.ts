@@ -17,14 +17,14 @@ export function writeStream(out: RdbOutput, stream: Stream): void {
   out.length(nodes);
   for (let left = nodes, after = lowestId; left > 0; left--) {
     const entries = stream.after(after, BLOCK_ENTRIES);
-    writeNode(out, entries);
+    writeStreamNode(out, entries);
     after = must(entries.at(-1)).id;
   }
   const groups = ConsumerGroup.all(stream).map((group) => {
     const seenAt = new Map(group.consumers().map((each) => [each.name, each.seenAt]));
     return { ...group.state, seenAt, pending: group.pendingIn(allIds) };
   });
-  writeGroups(out, { ...stream.state, length: stream.length }, groups);
+  writeCountersAndGroups(out, { ...stream.state, length: stream.length }, groups);
 }
 
 export interface DumpedGroup extends Pick<GroupState, "name" | "lastId" | "entriesRead"> {
@@ -36,7 +36,7 @@ export interface DumpedGroup extends Pick<GroupState, "name" | "lastId" | "entri
 type Counters = Pick<StreamState, "lastId" | "firstId" | "maxDeletedId" | "entriesAdded">;
 
 /** Writes the stream's counters and consumer groups, which follow its entries. */
-export function writeGroups(
+export function writeCountersAndGroups(
   out: RdbOutput,
   { length, lastId, firstId, maxDeletedId, entriesAdded }: Counters & { readonly length: number },
   groups: readonly DumpedGroup[],
@@ -46,7 +46,7 @@ export function writeGroups(
   for (const group of groups) writeGroup(out, group);
 }
 
-export function writeNode(out: RdbOutput, entries: readonly StreamEntry[]): void {
+export function writeStreamNode(out: RdbOutput, entries: readonly StreamEntry[]): void {
   const first = must(entries[0]);
   const [baseMs, baseSequence] = halvesOf(first.id);
   const names = must(first.fields).filter((_, at) => at % 2 === 0);

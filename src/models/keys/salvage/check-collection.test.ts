@@ -9,15 +9,15 @@ import { expireKey, expiryOfKey } from "../generic.ts";
 import { elementsPrefix } from "../key-types.ts";
 import { insertElement } from "../lists/lists.ts";
 import { dumpKey } from "../rdb/dump-key.ts";
-import { KeyBuilder, partsOfPayload } from "../rdb/restore-key.ts";
+import { KeyBuilder, decodeDumpPayload } from "../rdb/restore-key.ts";
 import type { ValuePart } from "../rdb/value-parts.ts";
-import { idPart, lowestId } from "../streams/stream-id.ts";
+import { encodeIdPart, lowestId } from "../streams/stream-id.ts";
 
 const key = "k";
 const expiresAt = Date.UTC(2090, 0, 1);
 /** The collections are large enough that a repair needs several operations. */
 const values = Array.from({ length: 1_100 }, (_, at) => Buffer.from(`value ${at}`));
-const idOf = (at: number): string => idPart(at + 1) + idPart(0);
+const idOf = (at: number): string => encodeIdPart(at + 1) + encodeIdPart(0);
 const delivery = { kind: "pending", consumer: "c", deliveredAt: 5, deliveries: 2 } as const;
 const contents = {
   list: values.map((value) => ({ kind: "list", value })),
@@ -49,7 +49,7 @@ async function filled(type: keyof typeof contents): Promise<KeysFixture & { pref
 
 function partsOf(db: KeysFixture): string[] {
   const payload = must(dumpKey(db.shard.tip, db.context(), key));
-  return Array.from(partsOfPayload(payload), (part) => JSON.stringify(part));
+  return Array.from(decodeDumpPayload(payload), (part) => JSON.stringify(part));
 }
 
 function repaired(db: KeysFixture): string {

@@ -10,18 +10,23 @@ import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { Collection } from "../collection.ts";
-import { bodyAt, COLLECTION_BYTES, headerType, writeCollectionBody } from "../header.ts";
+import {
+  headerBodyOffset,
+  COLLECTION_HEADER_BYTES,
+  headerType,
+  writeCollectionBody,
+} from "../header.ts";
 import type { KeyTypeName } from "../header.ts";
-import { typeRowOf } from "../key-types.ts";
+import { keyTypeInfoOfHeader } from "../key-types.ts";
 import type { KeyContext } from "../keys.ts";
 import { KeyBuilder } from "../rdb/restore-key.ts";
 import { bytesOfPart } from "../rdb/value-parts.ts";
 import type { ValuePart } from "../rdb/value-parts.ts";
 import type { Keyspace } from "../rows.ts";
-import { surveyList } from "./survey-list.ts";
-import { surveySet, surveySorted } from "./survey-sets.ts";
-import { surveyStream } from "./survey-stream.ts";
-import type { Survey } from "./survey.ts";
+import { salvageList } from "./survey-list.ts";
+import { salvageSet, salvageSortedSet } from "./survey-sets.ts";
+import { salvageStream } from "./survey-stream.ts";
+import type { SalvageReport } from "./survey.ts";
 
 /**
  * The maximum bytes that one repair operation copies. Each part counts as its size plus PART_BYTES.
@@ -29,15 +34,15 @@ import type { Survey } from "./survey.ts";
 const STEP_BYTES = 1024 * 1024;
 const PART_BYTES = 1024;
 
-type Surveyor = (view: ReadView, collection: Collection) => Survey;
+type Salvager = (view: ReadView, collection: Collection) => SalvageReport;
 
-const surveyors: Readonly<Record<KeyTypeName, Surveyor | undefined>> = {
+const salvagers: Readonly<Record<KeyTypeName, Salvager | undefined>> = {
   string: undefined,
   hash: undefined,
-  list: surveyList,
-  set: surveySet,
-  zset: surveySorted,
-  stream: surveyStream,
+  list: salvageList,
+  set: salvageSet,
+  zset: salvageSortedSet,
+  stream: salvageStream,
 };
 
 interface StoredKey {
@@ -63,10 +68,12 @@ export interface CollectionFault {
  */
 export function checkCollection(view: ReadView, stored: StoredKey): CollectionFault | undefined {
   const { space, key, header } = stored;
-  const { name, mayBeEmpty } = typeRowOf(header);
-  const surveyor = surveyors[name];
+  const { name, mayBeEmpty } = keyTypeInfoOfHeader(header);
+  const surveyor = salvagers[name];
   if (surveyor === undefined) return undefined;
-  const collection = must(Collection.read(view, offline(space), { key, type: headerType(header) }));
+  const collection = must(
+    Collection.read(view, repairContext(space), { key, type: headerType(header) }),
+  );
   const { count, isConsistent, parts, losses: others = [] } = surveyor(view, collection);
   const missing = collection.count - count;
   if (missing === 0 && isConsistent && others.length === 0) return undefined;
@@ -88,13 +95,13 @@ export function checkCollection(view: ReadView, stored: StoredKey): CollectionFa
  */
 function* copy({ space, key, header }: StoredKey, parts: Iterable<ValuePart>, id: Key) {
   const row = space.header(key);
-  let draft = Buffer.from(header.subarray(0, bodyAt(header) + COLLECTION_BYTES));
+  let draft = Buffer.from(header.subarray(0, headerBodyOffset(header) + COLLECTION_HEADER_BYTES));
   writeCollectionBody(draft, 0, id);
   let group: Key | undefined;
   for (const batch of batchesOf(parts)) {
     yield (tx: Transaction): void => {
       tx.put(row, draft);
-      const builder = new KeyBuilder(tx, offline(space), key);
+      const builder = new KeyBuilder(tx, repairContext(space), key);
       if (group !== undefined) builder.continueGroup(group);
       for (const part of batch) builder.add(part);
       builder.finish();
@@ -126,7 +133,7 @@ function* batchesOf(parts: Iterable<ValuePart>): Generator<ValuePart[]> {
  * Returns a context for repairs, in which keys neither expire nor are created and no notifications
  * are sent.
  */
-function offline(space: Keyspace): KeyContext {
+function repairContext(space: Keyspace): KeyContext {
   const ignored = { changed: () => {}, expiresAt: () => {}, newId: () => must<Key>(undefined) };
   const watcher = { ...ignored, reads: { hits: 0, misses: 0 }, enabled: false, nextExpiry: 0 };
   return { space, now: 0, watcher };

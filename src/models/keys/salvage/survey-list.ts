@@ -5,22 +5,22 @@
 import { compareKeys } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
-import { elementTail } from "../lists/list.ts";
+import { elementKeySuffix } from "../lists/list.ts";
 import { PieceTree } from "../lists/piece-tree.ts";
 import type { ValuePart } from "../rdb/value-parts.ts";
-import { countOf, rowsUnder } from "./survey.ts";
-import type { Survey } from "./survey.ts";
+import { countItems, rowsWithPrefix } from "./survey.ts";
+import type { SalvageReport } from "./survey.ts";
 
-const TAIL_BYTES = elementTail(0, 0).length;
+const TAIL_BYTES = elementKeySuffix(0, 0).length;
 
-export function surveyList(view: ReadView, { prefix, state }: Collection): Survey {
+export function salvageList(view: ReadView, { prefix, state }: Collection): SalvageReport {
   const spans = Array.from(new PieceTree(view, prefix, state).remainingPieces(), (piece) => {
     if (piece === undefined) return undefined;
     const { id, start, count } = piece;
-    return { start: elementTail(id, start), end: elementTail(id, start + count) };
+    return { start: elementKeySuffix(id, start), end: elementKeySuffix(id, start + count) };
   });
-  function* elements(span: Parameters<typeof rowsUnder>[2]): Generator<ValuePart> {
-    for (const [tail, value] of rowsUnder(view, prefix, span)) {
+  function* elements(span: Parameters<typeof rowsWithPrefix>[2]): Generator<ValuePart> {
+    for (const [tail, value] of rowsWithPrefix(view, prefix, span)) {
       if (tail.length === TAIL_BYTES) yield { kind: "list", value };
     }
   }
@@ -40,7 +40,7 @@ export function surveyList(view: ReadView, { prefix, state }: Collection): Surve
       else if (at === gap) yield* unreached();
     }
   }
-  const stray = countOf(unreached());
+  const stray = countItems(unreached());
   const losses = gap < 0 ? [] : [`the order of ${stray} elements`];
-  return { count: countOf(parts()), isConsistent: gap < 0 && stray === 0, losses, parts };
+  return { count: countItems(parts()), isConsistent: gap < 0 && stray === 0, losses, parts };
 }

@@ -7,18 +7,18 @@ import { keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
-import { LONG_MEMBER_BYTES, memberOf } from "../members.ts";
+import { LONG_MEMBER_BYTES, decodeMember } from "../members.ts";
 import type { ValuePart } from "../rdb/value-parts.ts";
 import { MemberSet } from "../sets/member-set.ts";
-import { RankIndex, sortedRows } from "../sorted/rank-index.ts";
+import { RankIndex, sortedSetRowKinds } from "../sorted/rank-index.ts";
 import { readScoreKey, SCORE_BYTES, scoreKey } from "../sorted/scores.ts";
-import { countOf, countRows, rowsUnder } from "./survey.ts";
-import type { Survey } from "./survey.ts";
+import { countItems, countRows, rowsWithPrefix } from "./survey.ts";
+import type { SalvageReport } from "./survey.ts";
 
 /** The number of members read at a time. It is small because each member may have megabytes. */
 const PAGE_MEMBERS = 16;
 
-export function surveySet(view: ReadView, collection: Collection): Survey {
+export function salvageSet(view: ReadView, collection: Collection): SalvageReport {
   const set = new MemberSet(view, collection);
   function* parts(): Generator<ValuePart> {
     for (let from: Key | undefined = ""; from !== undefined;) {
@@ -30,26 +30,30 @@ export function surveySet(view: ReadView, collection: Collection): Survey {
   return { count: countRows(view, collection.prefix), isConsistent: true, parts };
 }
 
-export function surveySorted(view: ReadView, collection: Collection): Survey {
-  const members = collection.prefix + sortedRows.member;
-  const order = collection.prefix + sortedRows.order;
+export function salvageSortedSet(view: ReadView, collection: Collection): SalvageReport {
+  const members = collection.prefix + sortedSetRowKinds.member;
+  const order = collection.prefix + sortedSetRowKinds.order;
   let isPaired = true;
   function* parts(): Generator<ValuePart> {
-    for (const [tail, row] of rowsUnder(view, members)) {
+    for (const [tail, row] of rowsWithPrefix(view, members)) {
       const score = row.readDoubleLE();
       const other = view.get(order + scoreKey(score) + tail);
       isPaired &&= other !== undefined;
       if (other === undefined && tail.length >= LONG_MEMBER_BYTES) continue;
-      yield { kind: "zset", value: keyToBytes(other ? memberOf(tail, other) : tail), score };
+      yield { kind: "zset", value: keyToBytes(other ? decodeMember(tail, other) : tail), score };
     }
-    for (const [place, row] of rowsUnder(view, order)) {
+    for (const [place, row] of rowsWithPrefix(view, order)) {
       const tail = place.slice(SCORE_BYTES);
       if (view.get(members + tail) !== undefined) continue;
       isPaired = false;
-      yield { kind: "zset", value: keyToBytes(memberOf(tail, row)), score: readScoreKey(place, 0) };
+      yield {
+        kind: "zset",
+        value: keyToBytes(decodeMember(tail, row)),
+        score: readScoreKey(place, 0),
+      };
     }
   }
-  const count = countOf(parts());
+  const count = countItems(parts());
   return { count, isConsistent: isPaired && areRanksRight(view, collection), parts };
 }
 
@@ -59,7 +63,7 @@ function areRanksRight(view: ReadView, collection: Collection): boolean {
   try {
     let { start } = index.blockOf("");
     let rank = 0;
-    for (const [place] of rowsUnder(view, collection.prefix + sortedRows.order)) {
+    for (const [place] of rowsWithPrefix(view, collection.prefix + sortedSetRowKinds.order)) {
       if (rank < first.length && first[rank] !== place) return false;
       const block = index.blockOf(place);
       if (block.start !== start && block.rank !== rank) return false;

@@ -15,19 +15,19 @@ import {
   decodePending,
   decodeState,
 } from "../streams/stream-rows.ts";
-import { countRows, rowsUnder } from "./survey.ts";
-import type { Survey } from "./survey.ts";
+import { countRows, rowsWithPrefix } from "./survey.ts";
+import type { SalvageReport } from "./survey.ts";
 
-export function surveyStream(view: ReadView, collection: Collection): Survey {
+export function salvageStream(view: ReadView, collection: Collection): SalvageReport {
   const { prefix } = collection;
   const state = decodeState(collection.state);
-  const groups = Array.from(rowsUnder(view, `${prefix}g`), ([, row]) => {
+  const groups = Array.from(rowsWithPrefix(view, `${prefix}g`), ([, row]) => {
     const group = decodeGroup(row);
     return { ...group, rows: `${prefix}r${keyU48(group.number)}` };
   });
   const count = countRows(view, `${prefix}e`);
   let inBlocks = state.openCount;
-  for (const [, row] of rowsUnder(view, `${prefix}b`)) inBlocks += row.readUInt16LE();
+  for (const [, row] of rowsWithPrefix(view, `${prefix}b`)) inBlocks += row.readUInt16LE();
   let isConsistent = inBlocks === count;
   let withoutGroup = countRows(view, `${prefix}r`);
   const losses: string[] = [];
@@ -44,7 +44,7 @@ export function surveyStream(view: ReadView, collection: Collection): Survey {
   }
   if (withoutGroup > 0) losses.push("a consumer group");
   function* parts(): Generator<StreamPart> {
-    for (const [id, row] of rowsUnder(view, `${prefix}e`)) {
+    for (const [id, row] of rowsWithPrefix(view, `${prefix}e`)) {
       yield { kind: "entry", id, fields: decodeFields(row) };
     }
     yield { kind: "stream", ...state };
@@ -58,16 +58,16 @@ export function surveyStream(view: ReadView, collection: Collection): Survey {
 
 function* partsOfGroup(view: ReadView, rows: Key): Generator<StreamPart> {
   const known = new Set<Key>();
-  for (const [, row] of rowsUnder(view, `${rows}c`)) {
+  for (const [, row] of rowsWithPrefix(view, `${rows}c`)) {
     const { name, number, seenAt } = decodeConsumer(row);
     known.add(name);
     yield { kind: "consumer", name, seenAt };
-    for (const [id] of rowsUnder(view, `${rows}o${keyU48(number)}`)) {
+    for (const [id] of rowsWithPrefix(view, `${rows}o${keyU48(number)}`)) {
       if (view.get(`${rows}p${id}`) !== undefined) continue;
       yield { kind: "pending", id, consumer: name, deliveredAt: 0, deliveries: 1 };
     }
   }
-  for (const [id, row] of rowsUnder(view, `${rows}p`)) {
+  for (const [id, row] of rowsWithPrefix(view, `${rows}p`)) {
     const entry = decodePending(id, row);
     if (!known.has(entry.consumer)) yield { kind: "consumer", name: entry.consumer, seenAt: 0 };
     known.add(entry.consumer);

@@ -9,7 +9,7 @@ import type { ValuePart } from "../rdb/value-parts.ts";
 
 const PAGE_BYTES = 256 * 1024;
 
-export interface Survey {
+export interface SalvageReport {
   /** The number of elements that can be recovered. */
   readonly count: number;
   /** Whether the collection's other rows, such as indexes, agree with its elements. */
@@ -24,7 +24,7 @@ export interface Survey {
  * Yields copies of the rows under `prefix`, with the prefix removed. It reads in pages, so that no
  * range scan is open while the caller runs.
  */
-export function* rowsUnder(
+export function* rowsWithPrefix(
   view: ReadView,
   prefix: Key,
   { start = "", end }: { readonly start?: Key; readonly end?: Key | undefined } = {},
@@ -43,10 +43,10 @@ export function* rowsUnder(
 }
 
 export function countRows(view: ReadView, prefix: Key): number {
-  return countOf(view.range(prefix, keyAfterPrefix(prefix)));
+  return countItems(view.range(prefix, keyAfterPrefix(prefix)));
 }
 
-export function countOf(items: Iterable<unknown>): number {
+export function countItems(items: Iterable<unknown>): number {
   let count = 0;
   for (const _ of items) count++;
   return count;

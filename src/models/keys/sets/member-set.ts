@@ -8,8 +8,8 @@ import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
-import { isRowThere } from "../damaged-key.ts";
-import { memberOf, memberTail, memberValue, sample } from "../members.ts";
+import { rowExistsEvenIfCorrupt } from "../damaged-key.ts";
+import { decodeMember, memberKeySuffix, memberRowValue, randomSample } from "../members.ts";
 import type { MemberPage } from "../members.ts";
 
 const HASH_BYTES = 4;
@@ -34,14 +34,14 @@ export class MemberSet {
   }
 
   has(member: Key): boolean {
-    return isRowThere(this.#view, this.#rowOf(member));
+    return rowExistsEvenIfCorrupt(this.#view, this.#rowOf(member));
   }
 
   /** Adds a member. Returns whether it is new. */
   add(tx: Transaction, member: Key): boolean {
     const row = this.#rowOf(member);
-    if (this.size > 0 && isRowThere(tx, row)) return false;
-    tx.put(row, memberValue(member));
+    if (this.size > 0 && rowExistsEvenIfCorrupt(tx, row)) return false;
+    tx.put(row, memberRowValue(member));
     this.collection.count++;
     return true;
   }
@@ -49,7 +49,7 @@ export class MemberSet {
   /** Removes a member. Returns whether it existed. */
   remove(tx: Transaction, member: Key): boolean {
     const row = this.#rowOf(member);
-    if (!isRowThere(tx, row)) return false;
+    if (!rowExistsEvenIfCorrupt(tx, row)) return false;
     tx.delete(row);
     this.collection.count--;
     return true;
@@ -81,7 +81,7 @@ export class MemberSet {
       return member;
     };
     const all = () => this.members();
-    return sample({ size, all, draw, memberOf: (member) => member }, count, random);
+    return randomSample({ size, all, draw, memberOf: (member) => member }, count, random);
   }
 
   /** Returns the member `rows` rows after `position`, wrapping around at the end. */
@@ -97,11 +97,11 @@ export class MemberSet {
   }
 
   #memberOf([row, value]: Row): Key {
-    return memberOf(row.slice(this.collection.prefix.length + HASH_BYTES), value);
+    return decodeMember(row.slice(this.collection.prefix.length + HASH_BYTES), value);
   }
 
   #rowOf(member: Key): Key {
-    const tail = memberTail(member);
+    const tail = memberKeySuffix(member);
     return this.collection.prefix + keyU32(hashOf(tail)) + tail;
   }
 }

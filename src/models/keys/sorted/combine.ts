@@ -8,12 +8,12 @@ import type { KeyContext } from "../keys.ts";
 import { ResultLimit } from "../result-limit.ts";
 import { readSet } from "../sets/sets.ts";
 import type { SetOperation } from "../sets/sets.ts";
-import type { Scored, SortedSet } from "./sorted-set.ts";
-import { listScored, readSorted } from "./sorted-sets.ts";
+import type { ScoredMember, SortedSet } from "./sorted-set.ts";
+import { collectScoredMembers, readSortedSet } from "./sorted-sets.ts";
 
 export type ScoredSource = Pick<SortedSet, "size" | "scoreOf" | "all">;
 
-export interface Combination {
+export interface SortedSetCombination {
   readonly operation: SetOperation;
   readonly sources: readonly ScoredSource[];
   readonly weights?: readonly number[] | undefined;
@@ -34,7 +34,7 @@ const empty: ScoredSource = { size: 0, scoreOf: () => undefined, all: () => [] }
 export function readScoredSource(view: ReadView, keys: KeyContext, key: Key): ScoredSource {
   const header = findHeader(view, keys, key);
   const set = header && headerType(header) === keyTypes.set && readSet(view, keys, key);
-  if (!set) return readSorted(view, keys, key) ?? empty;
+  if (!set) return readSortedSet(view, keys, key) ?? empty;
   return {
     size: set.size,
     scoreOf: (member) => (set.has(member) ? 1 : undefined),
@@ -45,13 +45,13 @@ export function readScoredSource(view: ReadView, keys: KeyContext, key: Key): Sc
 }
 
 /** Returns the union, intersection or difference, ordered by score and then by member. */
-export function combineSorted(combination: Combination): Scored[] {
-  const entries = listScored(combined(combination));
+export function combineSortedSets(combination: SortedSetCombination): ScoredMember[] {
+  const entries = collectScoredMembers(combineUnordered(combination));
   return entries.sort((a, b) => a.score - b.score || compareKeys(a.member, b.member));
 }
 
 /** Yields the union, intersection or difference in no particular order. */
-export function combined(combination: Combination): Iterable<Scored> {
+export function combineUnordered(combination: SortedSetCombination): Iterable<ScoredMember> {
   const { operation, sources, weights, aggregate = "sum" } = combination;
   if (operation === "diff") return difference(sources);
   // Process the smallest source first, so that floating-point sums round as they do in Redis.
@@ -64,13 +64,13 @@ export function combined(combination: Combination): Iterable<Scored> {
 type Weighted = readonly { readonly source: ScoredSource; readonly weight: number }[];
 type Join = typeof aggregates.sum;
 
-function* difference([first = empty, ...others]: readonly ScoredSource[]): Generator<Scored> {
+function* difference([first = empty, ...others]: readonly ScoredSource[]): Generator<ScoredMember> {
   for (const entry of first.all()) {
     if (others.every((source) => source.scoreOf(entry.member) === undefined)) yield entry;
   }
 }
 
-function* union(sources: Weighted, join: Join): Generator<Scored> {
+function* union(sources: Weighted, join: Join): Generator<ScoredMember> {
   const limit = new ResultLimit();
   const scores = new Map<Key, number>();
   for (const { source, weight } of sources) {
@@ -84,7 +84,7 @@ function* union(sources: Weighted, join: Join): Generator<Scored> {
   for (const [member, score] of scores) yield { member, score };
 }
 
-function* intersection([first, ...others]: Weighted, join: Join): Generator<Scored> {
+function* intersection([first, ...others]: Weighted, join: Join): Generator<ScoredMember> {
   if (first === undefined) return;
   for (const { member, score: own } of first.source.all()) {
     let score = own * first.weight || 0;

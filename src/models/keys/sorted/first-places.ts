@@ -7,7 +7,7 @@
  * Invariant: the cached keys are exactly the set's lowest ones, with no gaps. Long members never
  * fit into the cache, so their ties (sorted-set.ts) do not matter here.
  */
-import { latin1Of } from "../../../base/buffer-view.ts";
+import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import type { Key } from "../../../base/key.ts";
 
 /** The maximum size of the cache. It is small because every change of the set rewrites it. */
@@ -16,7 +16,7 @@ const LENGTH_BYTES = 2;
 
 const noBytes = Buffer.alloc(0);
 
-export class FirstPlaces {
+export class LowestSortKeyCache {
   #bytes: Buffer = noBytes;
   #start = 0;
 
@@ -36,13 +36,13 @@ export class FirstPlaces {
   }
 
   get lowest(): Key | undefined {
-    return this.byteLength === 0 ? undefined : this.#placeAt(this.#start);
+    return this.byteLength === 0 ? undefined : this.#sortKeyAt(this.#start);
   }
 
   all(): Key[] {
     const places: Key[] = [];
     for (let at = this.#start; at < this.#bytes.length; at = this.#after(at)) {
-      places.push(this.#placeAt(at));
+      places.push(this.#sortKeyAt(at));
     }
     return places;
   }
@@ -72,7 +72,7 @@ export class FirstPlaces {
   }
 
   added(place: Key): void {
-    if (this.#reaches(place)) this.fill([...this.all(), place].sort());
+    if (this.#covers(place)) this.fill([...this.all(), place].sort());
     // Drop one entry on each insert, so that a set which is no longer popped soon has an empty
     // cache.
     else if (this.byteLength > 0) this.#bytes = this.#bytes.subarray(0, this.#last());
@@ -80,11 +80,11 @@ export class FirstPlaces {
 
   removed(place: Key): void {
     if (place === this.lowest) this.#start = this.#after(this.#start);
-    else if (this.#reaches(place)) this.fill(this.all().filter((other) => other !== place));
+    else if (this.#covers(place)) this.fill(this.all().filter((other) => other !== place));
   }
 
-  #reaches(place: Key): boolean {
-    return this.byteLength > 0 && place <= this.#placeAt(this.#last());
+  #covers(place: Key): boolean {
+    return this.byteLength > 0 && place <= this.#sortKeyAt(this.#last());
   }
 
   #last(): number {
@@ -93,8 +93,8 @@ export class FirstPlaces {
     return last;
   }
 
-  #placeAt(at: number): Key {
-    return latin1Of(this.#bytes, at + LENGTH_BYTES, this.#after(at));
+  #sortKeyAt(at: number): Key {
+    return decodeLatin1(this.#bytes, at + LENGTH_BYTES, this.#after(at));
   }
 
   #after(at: number): number {

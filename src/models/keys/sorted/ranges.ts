@@ -1,10 +1,10 @@
 /** Ranges of a sorted set: by rank, by score, or by member where all scores are equal. */
 import { keyAfterPrefix } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { lastPlace } from "./rank-index.ts";
+import { sortKeyUpperBound } from "./rank-index.ts";
 import { scoreKey } from "./scores.ts";
-import { allPlaces } from "./sorted-set.ts";
-import type { Places, Slice, SortedSet } from "./sorted-set.ts";
+import { allSortKeys } from "./sorted-set.ts";
+import type { SortKeyRange, SortedSetSlice, SortedSet } from "./sorted-set.ts";
 
 export interface Bound<T> {
   readonly value: T;
@@ -34,28 +34,28 @@ export interface RangeQuery {
   readonly count?: number;
 }
 
-export function sliceOf(set: SortedSet, query: RangeQuery): Slice {
+export function sliceForRangeQuery(set: SortedSet, query: RangeQuery): SortedSetSlice {
   const { range, reverse = false, offset = 0, count = -1 } = query;
   const { size } = set;
   if (range.by !== "rank") {
     const limit = offset < 0 ? 0 : count < 0 ? size : Math.min(count, size);
     const skip = Math.max(0, Math.min(offset, size));
-    return { places: placesOf(set, range), reverse, skip, limit };
+    return { places: sortKeyRangeOf(set, range), reverse, skip, limit };
   }
   const skip = Math.min(size, Math.max(0, range.min < 0 ? size + range.min : range.min));
   const last = Math.min(size - 1, range.max < 0 ? size + range.max : range.max);
-  return { places: allPlaces, reverse, skip, limit: Math.max(0, last - skip + 1) };
+  return { places: allSortKeys, reverse, skip, limit: Math.max(0, last - skip + 1) };
 }
 
-export function placesOf(set: SortedSet, range: ValueRange): Places {
+export function sortKeyRangeOf(set: SortedSet, range: ValueRange): SortKeyRange {
   if (range.by === "score") {
     const { min, max } = range;
     return { start: scoreBound(min, min.isExclusive), end: scoreBound(max, !max.isExclusive) };
   }
   const { score: lowest } = set.at(0);
-  const [last] = set.read({ places: allPlaces, reverse: true, skip: 0, limit: 1 });
+  const [last] = set.read({ places: allSortKeys, reverse: true, skip: 0, limit: 1 });
   const placeOf = (bound: MemberBound, isMin: boolean): Key => {
-    if (typeof bound === "string") return bound === "first" ? "" : lastPlace;
+    if (typeof bound === "string") return bound === "first" ? "" : sortKeyUpperBound;
     const side = bound.isExclusive === isMin ? "after" : "before";
     const score = last?.score === lowest ? lowest : scoreNear(set, bound.value);
     return set.boundAt({ member: bound.value, score }, side);
@@ -81,5 +81,5 @@ function scoreNear(set: SortedSet, member: Key): number {
 
 function scoreBound({ value }: Bound<number>, isAfter: boolean): Key {
   if (!isAfter) return value === -Infinity ? "" : scoreKey(value);
-  return value === Infinity ? lastPlace : (keyAfterPrefix(scoreKey(value)) as Key);
+  return value === Infinity ? sortKeyUpperBound : (keyAfterPrefix(scoreKey(value)) as Key);
 }

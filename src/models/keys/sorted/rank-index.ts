@@ -14,16 +14,16 @@
  * ones are not merged, since they only make scans shorter.
  */
 import { asBuffer } from "../../../base/as-buffer.ts";
-import { latin1Of } from "../../../base/buffer-view.ts";
+import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import { CronosError } from "../../../base/errors.ts";
-import { keyU32, sharedBytes } from "../../../base/key.ts";
+import { keyU32, commonPrefixLength } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
-import { FirstPlaces } from "./first-places.ts";
+import { LowestSortKeyCache } from "./first-places.ts";
 import { RankNode } from "./rank-node.ts";
-import type { Slot } from "./rank-node.ts";
+import type { RankNodeSlot } from "./rank-node.ts";
 
 export const BLOCK_ROWS_MAX = 128;
 const SLOTS_MAX = 48;
@@ -31,9 +31,9 @@ const HEAD_DELTA_MAX = 48;
 const HEAD_END_AT = 11;
 
 /** The byte after a sorted set's prefix that identifies each kind of row. */
-export const sortedRows = { counts: "c", member: "m", shape: "n", order: "s" } as const;
+export const sortedSetRowKinds = { counts: "c", member: "m", shape: "n", order: "s" } as const;
 /** An upper bound for all sort keys. No score's encoding starts with these bytes. */
-export const lastPlace: Key = "\xff\xff";
+export const sortKeyUpperBound: Key = "\xff\xff";
 
 const noBytes = Buffer.alloc(0);
 
@@ -43,14 +43,14 @@ interface Step {
 }
 
 /** The start of a block, and the number of members before it. */
-export interface Block {
+export interface RankBlock {
   readonly start: Key;
   readonly rank: number;
 }
 
 export class RankIndex {
   /** The cache of the lowest sort keys. It is stored only while the set has several blocks. */
-  readonly first = new FirstPlaces();
+  readonly first = new LowestSortKeyCache();
   readonly #view: ReadView;
   readonly #collection: Collection;
   /** The nodes that this command has read or created, by id. */
@@ -70,12 +70,12 @@ export class RankIndex {
     this.#nextId = state.readUInt32LE(4);
     this.#headDelta = state.readInt8(8);
     const firstAt = HEAD_END_AT + state.readUInt16LE(9);
-    this.#headEnd = latin1Of(state, HEAD_END_AT, firstAt);
+    this.#headEnd = decodeLatin1(state, HEAD_END_AT, firstAt);
     this.first.load(state, firstAt);
   }
 
   /** Returns the block that contains `target`, which is either a sort key or a rank. */
-  blockOf(target: Key | number): Block {
+  blockOf(target: Key | number): RankBlock {
     let start = "";
     let rank = 0;
     for (let id = this.#root; id !== 0;) {
@@ -122,8 +122,8 @@ export class RankIndex {
         if (node.length === 0) tx.delete(this.#rowOf(kind, node.id));
         else tx.put(this.#rowOf(kind, node.id), value);
       };
-      store(sortedRows.counts, node.counts);
-      if (node.changed === "shape") store(sortedRows.shape, node.shape);
+      store(sortedSetRowKinds.counts, node.counts);
+      if (node.changed === "shape") store(sortedSetRowKinds.shape, node.shape);
       node.changed = "nothing";
     }
     this.#collection.state = this.#root === 0 ? noBytes : this.#state();
@@ -172,16 +172,18 @@ export class RankIndex {
   }
 
   /** Splits a block, at the shortest key between its two middle rows. */
-  #halves(path: readonly Step[], count: number): Slot[] {
+  #halves(path: readonly Step[], count: number): RankNodeSlot[] {
     const bounded = path.findLast(({ at }) => at > 0);
     const start = bounded?.node.startAt(bounded.at) ?? "";
-    const order = this.#collection.prefix + sortedRows.order;
+    const order = this.#collection.prefix + sortedSetRowKinds.order;
     const half = count >> 1;
-    const rows = [...this.#view.range(order + start, order + lastPlace, { limit: half + 1 })];
+    const rows = [
+      ...this.#view.range(order + start, order + sortKeyUpperBound, { limit: half + 1 }),
+    ];
     const before = rows[half - 1]?.[0];
     const after = rows[half]?.[0];
     if (before === undefined || after === undefined) throw this.#damaged();
-    const middle = after.slice(order.length, sharedBytes(before, after) + 1);
+    const middle = after.slice(order.length, commonPrefixLength(before, after) + 1);
     return [
       { start, child: 0, count: half },
       { start: middle, child: 0, count: count - half },
@@ -192,7 +194,7 @@ export class RankIndex {
    * Replaces the slot at the end of `path` with zero or two slots, splitting or removing nodes as
    * needed.
    */
-  #replace(path: readonly Step[], others: readonly Slot[]): void {
+  #replace(path: readonly Step[], others: readonly RankNodeSlot[]): void {
     const { node, at } = path.at(-1) as Step;
     const slots = node.slots.toSpliced(at, 1, ...others);
     const above = path.slice(0, -1);
@@ -209,7 +211,7 @@ export class RankIndex {
   }
 
   /** Creates a node and returns the parent slot that points to it. */
-  #newNode(slots: readonly Slot[]): Slot {
+  #newNode(slots: readonly RankNodeSlot[]): RankNodeSlot {
     const node = new RankNode(this.#nextId++, noBytes, noBytes);
     node.slots = slots;
     (this.#nodes ??= new Map()).set(node.id, node);
@@ -219,8 +221,8 @@ export class RankIndex {
   #node(id: number): RankNode {
     const known = this.#nodes?.get(id);
     if (known !== undefined) return known;
-    const shape = this.#view.get(this.#rowOf(sortedRows.shape, id));
-    const counts = this.#view.get(this.#rowOf(sortedRows.counts, id));
+    const shape = this.#view.get(this.#rowOf(sortedSetRowKinds.shape, id));
+    const counts = this.#view.get(this.#rowOf(sortedSetRowKinds.counts, id));
     if (shape === undefined || counts === undefined) throw this.#damaged();
     const node = new RankNode(id, asBuffer(shape), asBuffer(counts));
     (this.#nodes ??= new Map()).set(id, node);
@@ -237,6 +239,6 @@ export class RankIndex {
   }
 }
 
-function sumOf(slots: readonly Slot[]): number {
+function sumOf(slots: readonly RankNodeSlot[]): number {
   return slots.reduce((sum, { count }) => sum + count, 0);
 }

@@ -9,13 +9,13 @@
  * A slot covers the sort keys from its start key up to the next slot's. The first start key is
  * ignored.
  */
-import { latin1Of } from "../../../base/buffer-view.ts";
+import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import type { Key } from "../../../base/key.ts";
 
 const COUNT_BYTES = 4;
 const SLOT_BYTES = 8;
 
-export interface Slot {
+export interface RankNodeSlot {
   readonly start: Key;
   readonly child: number;
   readonly count: number;
@@ -47,7 +47,7 @@ export class RankNode {
   }
 
   startAt(at: number): Key {
-    return latin1Of(this.shape, this.#startOffset(at), this.#startOffset(at + 1));
+    return decodeLatin1(this.shape, this.#startOffset(at), this.#startOffset(at + 1));
   }
 
   /** Returns the index of the slot that covers the sort key `place`. */
@@ -72,14 +72,14 @@ export class RankNode {
     this.counts.writeUInt32LE(this.countAt(at) + delta, COUNT_BYTES * at);
   }
 
-  get slots(): readonly Slot[] {
+  get slots(): readonly RankNodeSlot[] {
     return Array.from({ length: this.length }, (_, at) => {
       return { start: this.startAt(at), child: this.childAt(at), count: this.countAt(at) };
     });
   }
 
   /** Replaces all slots. A node without slots is deleted when the index is saved. */
-  set slots(slots: readonly Slot[]) {
+  set slots(slots: readonly RankNodeSlot[]) {
     const starts = slots.map(({ start }) => start).join("");
     let end = SLOT_BYTES * slots.length;
     this.shape = Buffer.allocUnsafe(end + starts.length);

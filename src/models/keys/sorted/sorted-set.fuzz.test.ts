@@ -7,18 +7,19 @@ import { compareKeys } from "../../../base/key.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { parseScore, readScoreKey, scoreKey, scoreText } from "./scores.ts";
-import type { Scored } from "./sorted-set.ts";
+import type { ScoredMember } from "./sorted-set.ts";
 import {
-  addToSorted,
-  popFromSorted,
-  readSorted,
+  addToSortedSet,
+  popFromSortedSet,
+  readSortedSet,
   removeSortedRange,
   sortedRange,
 } from "./sorted-sets.ts";
 
 const key = "z";
 const long = "x".repeat(1_800);
-const inOrder = (a: Scored, b: Scored) => a.score - b.score || compareKeys(a.member, b.member);
+const inOrder = (a: ScoredMember, b: ScoredMember) =>
+  a.score - b.score || compareKeys(a.member, b.member);
 
 /** Wraps a view so that the test fails if too many rows are read. */
 function limited(view: ReadView, rows: number): ReadView {
@@ -37,14 +38,14 @@ for (const seed of seeds(1, 10)) {
     return replayable(seed, async () => {
       const db = await keysFixture();
       const random = new SeededRandom(seed);
-      let model: Scored[] = [];
+      let model: ScoredMember[] = [];
       const add = (count: number): void => {
         const base = [0, -random.below(100), random.below(100)][random.below(3)] ?? 0;
         const entries = Array.from({ length: count }, () => ({
           member: (random.below(30) === 0 ? long : "") + random.below(50_000),
           score: base + random.below(20) / 4,
         }));
-        db.run((tx, keys) => addToSorted(tx, keys, { key, entries }));
+        db.run((tx, keys) => addToSortedSet(tx, keys, { key, entries }));
         const all = new Map([...model, ...entries].map((entry) => [entry.member, entry]));
         model = [...all.values()].sort(inOrder);
       };
@@ -55,22 +56,22 @@ for (const seed of seeds(1, 10)) {
         const removed = db.run((tx, keys) => removeSortedRange(tx, keys, { key, range }));
         assert.equal(removed, model.splice(min, range.max - min + 1).length);
         const count = random.below(70);
-        const popped = db.run((tx, keys) => popFromSorted(tx, keys, { key, end: "min", count }));
+        const popped = db.run((tx, keys) => popFromSortedSet(tx, keys, { key, end: "min", count }));
         assert.deepEqual(popped, model.splice(0, count));
         for (let n = random.below(50); n > 0; n--) {
           const pop = { key, end: "min", count: 1 } as const;
           assert.deepEqual(
-            db.run((tx, keys) => popFromSorted(tx, keys, pop)),
+            db.run((tx, keys) => popFromSortedSet(tx, keys, pop)),
             model.splice(0, 1),
           );
           const near = model[random.below(40)];
           if (near === undefined || random.below(4) > 0) continue;
           const entry = { ...near, score: near.score + (random.below(3) - 1) / 4 };
-          db.run((tx, keys) => addToSorted(tx, keys, { key, entries: [entry] }));
+          db.run((tx, keys) => addToSortedSet(tx, keys, { key, entries: [entry] }));
           model = model.with(model.indexOf(near), entry).sort(inOrder);
         }
         for (let n = 0; n < 4 && model.length > 0; n++) {
-          const set = readSorted(limited(db.shard.tip, 600), db.context(), key) ?? assert.fail();
+          const set = readSortedSet(limited(db.shard.tip, 600), db.context(), key) ?? assert.fail();
           const rank = random.below(model.length);
           assert.equal(set.rankOf(set.boundAt(model[rank] ?? assert.fail(), "before")), rank);
           const reverse = n % 2 === 0;

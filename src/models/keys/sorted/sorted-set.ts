@@ -17,19 +17,19 @@ import type { Random } from "../../../ports/random.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { RangeOptions, ReadView, Row } from "../../../store/base-tree.ts";
 import type { Collection } from "../collection.ts";
-import { LONG_MEMBER_BYTES, memberTail, memberValue, sample } from "../members.ts";
+import { LONG_MEMBER_BYTES, memberKeySuffix, memberRowValue, randomSample } from "../members.ts";
 import type { MemberPage } from "../members.ts";
 import { ResultLimit } from "../result-limit.ts";
-import { BLOCK_ROWS_MAX, lastPlace, RankIndex, sortedRows } from "./rank-index.ts";
+import { BLOCK_ROWS_MAX, sortKeyUpperBound, RankIndex, sortedSetRowKinds } from "./rank-index.ts";
 import { readScoreKey, SCORE_BYTES, scoreKey } from "./scores.ts";
 
-export interface Scored {
+export interface ScoredMember {
   readonly member: Key;
   readonly score: number;
 }
 
 /** A range of sort keys, which includes `start` and excludes `end`. */
-export interface Places {
+export interface SortKeyRange {
   readonly start: Key;
   readonly end: Key;
 }
@@ -37,14 +37,14 @@ export interface Places {
 /**
  * Selects up to `limit` members of a range, in either direction, after skipping the first `skip`.
  */
-export interface Slice {
-  readonly places: Places;
+export interface SortedSetSlice {
+  readonly places: SortKeyRange;
   readonly reverse: boolean;
   readonly skip: number;
   readonly limit: number;
 }
 
-export const allPlaces: Places = { start: "", end: lastPlace };
+export const allSortKeys: SortKeyRange = { start: "", end: sortKeyUpperBound };
 
 export class SortedSet {
   readonly collection: Collection;
@@ -57,8 +57,8 @@ export class SortedSet {
   constructor(view: ReadView, collection: Collection) {
     this.#view = view;
     this.collection = collection;
-    this.#members = collection.prefix + sortedRows.member;
-    this.#order = collection.prefix + sortedRows.order;
+    this.#members = collection.prefix + sortedSetRowKinds.member;
+    this.#order = collection.prefix + sortedSetRowKinds.order;
   }
 
   get size(): number {
@@ -66,38 +66,41 @@ export class SortedSet {
   }
 
   scoreOf(member: Key): number | undefined {
-    const row = this.size === 0 ? undefined : this.#view.get(this.#members + memberTail(member));
+    const row =
+      this.size === 0 ? undefined : this.#view.get(this.#members + memberKeySuffix(member));
     return row && asBuffer(row).readDoubleLE(0);
   }
 
   /** Adds or updates a member. `before` is its current score, or undefined if it is new. */
-  set(tx: Transaction, { member, score }: Scored, before: number | undefined): void {
-    const tail = memberTail(member);
-    if (before !== undefined) this.#removePlace(tx, scoreKey(before) + tail);
+  set(tx: Transaction, { member, score }: ScoredMember, before: number | undefined): void {
+    const tail = memberKeySuffix(member);
+    if (before !== undefined) this.#removeSortKey(tx, scoreKey(before) + tail);
     tx.reserve(this.#members + tail, SCORE_BYTES).writeDoubleLE(score + 0);
     const place = scoreKey(score) + tail;
-    tx.put(this.#order + place, memberValue(member));
+    tx.put(this.#order + place, memberRowValue(member));
     this.collection.count++;
     this.#ranks.count(place, 1);
   }
 
   /** Removes a member, which must be in the set with exactly this score. */
-  remove(tx: Transaction, { member, score }: Scored): void {
-    const tail = memberTail(member);
+  remove(tx: Transaction, { member, score }: ScoredMember): void {
+    const tail = memberKeySuffix(member);
     tx.delete(this.#members + tail);
-    this.#removePlace(tx, scoreKey(score) + tail);
+    this.#removeSortKey(tx, scoreKey(score) + tail);
   }
 
   /**
    * Returns the lowest member from the header's cache, for a pop. If it returns undefined, use
    * read().
    */
-  next(): Scored | undefined {
+  next(): ScoredMember | undefined {
     if (this.size <= BLOCK_ROWS_MAX) return undefined;
     const { first } = this.#ranks;
     // Refill from the last cached key, so that the scan does not step over rows deleted by earlier
     // pops.
-    const left = first.isNearlyEmpty ? first.fill(this.#placesFrom(first.lowest ?? "")) : undefined;
+    const left = first.isNearlyEmpty
+      ? first.fill(this.#sortKeysFrom(first.lowest ?? ""))
+      : undefined;
     const place = first.lowest ?? left;
     if (place === undefined || place.length >= LONG_MEMBER_BYTES) return undefined;
     return { member: place.slice(SCORE_BYTES), score: readScoreKey(place, 0) };
@@ -109,7 +112,7 @@ export class SortedSet {
   }
 
   /** Returns the bound just before or just after a member, which need not exist. */
-  boundAt({ member, score }: Scored, side: "before" | "after"): Key {
+  boundAt({ member, score }: ScoredMember, side: "before" | "after"): Key {
     if (member.length < LONG_MEMBER_BYTES) {
       return scoreKey(score) + member + (side === "after" ? "\0" : "");
     }
@@ -123,17 +126,17 @@ export class SortedSet {
   /** Returns the number of members before a bound. */
   rankOf(bound: Key): number {
     if (bound === "") return 0;
-    if (bound === lastPlace) return this.size;
+    if (bound === sortKeyUpperBound) return this.size;
     const { start, rank } = this.#ranks.blockOf(bound);
     return rank + [...this.#rows({ start, end: bound })].length;
   }
 
-  countIn({ start, end }: Places): number {
+  countIn({ start, end }: SortKeyRange): number {
     return start < end ? this.rankOf(end) - this.rankOf(start) : 0;
   }
 
   /** Yields the members of a slice. The caller may remove members during the iteration. */
-  *read(slice: Slice): Generator<Scored> {
+  *read(slice: SortedSetSlice): Generator<ScoredMember> {
     const near = slice.skip < BLOCK_ROWS_MAX ? slice : this.#afterSkip(slice);
     const limit = Math.min(near.skip + near.limit, this.size);
     const memberAt = this.#order.length + SCORE_BYTES;
@@ -149,18 +152,18 @@ export class SortedSet {
     }
   }
 
-  all(): Iterable<Scored> {
-    return this.read({ places: allPlaces, reverse: false, skip: 0, limit: this.size });
+  all(): Iterable<ScoredMember> {
+    return this.read({ places: allSortKeys, reverse: false, skip: 0, limit: this.size });
   }
 
   /** Returns the member at `rank`, which must be within the set. */
-  at(rank: number): Scored {
-    const [found] = this.read({ places: allPlaces, reverse: false, skip: rank, limit: 1 });
-    return found as Scored;
+  at(rank: number): ScoredMember {
+    const [found] = this.read({ places: allSortKeys, reverse: false, skip: rank, limit: 1 });
+    return found as ScoredMember;
   }
 
   /** Returns one ZSCAN page. Pages are in member order, so score changes do not disturb a scan. */
-  page(from: Key, limit: number): MemberPage<Scored> {
+  page(from: Key, limit: number): MemberPage<ScoredMember> {
     const start = this.#members;
     const rows = [...this.#view.range(start + from, keyAfterPrefix(start), { limit: limit + 1 })];
     const items = rows.slice(0, limit).map(([row, value]) => {
@@ -174,18 +177,18 @@ export class SortedSet {
   }
 
   /** Returns up to `count` distinct random members. A negative count allows repeats. */
-  sample(count: number, random: Random): Scored[] {
+  sample(count: number, random: Random): ScoredMember[] {
     const { size } = this;
     const all = () => this.all();
     const draw = () => this.at(random.below(size));
-    return sample({ size, all, draw, memberOf: ({ member }) => member }, count, random);
+    return randomSample({ size, all, draw, memberOf: ({ member }) => member }, count, random);
   }
 
   get #ranks(): RankIndex {
     return (this.#index ??= new RankIndex(this.#view, this.collection));
   }
 
-  #removePlace(tx: Transaction, place: Key): void {
+  #removeSortKey(tx: Transaction, place: Key): void {
     tx.delete(this.#order + place);
     this.collection.count--;
     this.#ranks.count(place, -1);
@@ -194,26 +197,27 @@ export class SortedSet {
   /**
    * Uses the rank index to turn a long skip into a narrower range that selects the same members.
    */
-  #afterSkip({ places: { start, end }, reverse, skip, limit }: Slice): Slice {
+  #afterSkip({ places: { start, end }, reverse, skip, limit }: SortedSetSlice): SortedSetSlice {
     const places = reverse
-      ? { start, end: this.#placeAt(this.rankOf(end) - skip) }
-      : { start: this.#placeAt(this.rankOf(start) + skip), end };
+      ? { start, end: this.#sortKeyAt(this.rankOf(end) - skip) }
+      : { start: this.#sortKeyAt(this.rankOf(start) + skip), end };
     return { places, reverse, skip: 0, limit };
   }
 
-  #placeAt(rank: number): Key {
+  #sortKeyAt(rank: number): Key {
     if (rank <= 0) return "";
-    if (rank >= this.size) return lastPlace;
+    if (rank >= this.size) return sortKeyUpperBound;
     const { start, rank: first } = this.#ranks.blockOf(rank);
-    const rows = [...this.#rows({ start, end: lastPlace }, { limit: rank - first + 1 })];
-    return rows.at(-1)?.[0].slice(this.#order.length) ?? lastPlace;
+    const rows = [...this.#rows({ start, end: sortKeyUpperBound }, { limit: rank - first + 1 })];
+    return rows.at(-1)?.[0].slice(this.#order.length) ?? sortKeyUpperBound;
   }
 
-  *#placesFrom(start: Key): Generator<Key> {
-    for (const [row] of this.#rows({ start, end: lastPlace })) yield row.slice(this.#order.length);
+  *#sortKeysFrom(start: Key): Generator<Key> {
+    for (const [row] of this.#rows({ start, end: sortKeyUpperBound }))
+      yield row.slice(this.#order.length);
   }
 
-  #rows({ start, end }: Places, options?: RangeOptions): Iterable<Row> {
+  #rows({ start, end }: SortKeyRange, options?: RangeOptions): Iterable<Row> {
     return start < end ? this.#view.range(this.#order + start, this.#order + end, options) : [];
   }
 

@@ -8,10 +8,10 @@ import { keyTypes } from "../header.ts";
 import { KeyError } from "../key-error.ts";
 import type { KeyContext } from "../keys.ts";
 import { ResultLimit } from "../result-limit.ts";
-import { sliceOf } from "./ranges.ts";
+import { sliceForRangeQuery } from "./ranges.ts";
 import type { RangeQuery, SortedRange } from "./ranges.ts";
-import { allPlaces, SortedSet } from "./sorted-set.ts";
-import type { Scored } from "./sorted-set.ts";
+import { allSortKeys, SortedSet } from "./sorted-set.ts";
+import type { ScoredMember } from "./sorted-set.ts";
 
 const type = keyTypes.zset;
 /**
@@ -19,7 +19,7 @@ const type = keyTypes.zset;
  */
 const CLEARED_SIZE_MIN = 1_000;
 
-export function readSorted(view: ReadView, keys: KeyContext, key: Key): SortedSet | undefined {
+export function readSortedSet(view: ReadView, keys: KeyContext, key: Key): SortedSet | undefined {
   const collection = Collection.read(view, keys, { key, type });
   return collection && new SortedSet(view, collection);
 }
@@ -29,9 +29,9 @@ function findSorted(tx: Transaction, keys: KeyContext, key: Key): SortedSet | un
   return collection && new SortedSet(tx, collection);
 }
 
-export interface SortedAdd {
+export interface SortedSetAddRequest {
   readonly key: Key;
-  readonly entries: readonly Scored[];
+  readonly entries: readonly ScoredMember[];
   readonly only?: "absent" | "present" | undefined;
   /**
    * The GT or LT option: an existing member is updated only if its new score is greater or less.
@@ -41,7 +41,7 @@ export interface SortedAdd {
   readonly increments?: boolean;
 }
 
-export interface SortedAdded {
+export interface SortedSetAddResult {
   readonly added: number;
   readonly updated: number;
   /** The resulting score of the last entry that met the conditions. */
@@ -49,7 +49,11 @@ export interface SortedAdded {
 }
 
 /** Implements ZADD and ZINCRBY. */
-export function addToSorted(tx: Transaction, keys: KeyContext, add: SortedAdd): SortedAdded {
+export function addToSortedSet(
+  tx: Transaction,
+  keys: KeyContext,
+  add: SortedSetAddRequest,
+): SortedSetAddResult {
   const { key, only, onlyIf, increments = false } = add;
   const set = new SortedSet(tx, Collection.open(tx, keys, { key, type }));
   const result = { added: 0, updated: 0, score: undefined as number | undefined };
@@ -72,7 +76,7 @@ export function addToSorted(tx: Transaction, keys: KeyContext, add: SortedAdd): 
 }
 
 /** Implements ZREM. Returns the number of removed members. */
-export function removeFromSorted(
+export function removeFromSortedSet(
   tx: Transaction,
   keys: KeyContext,
   { key, members }: { readonly key: Key; readonly members: readonly Key[] },
@@ -97,7 +101,7 @@ export function removeSortedRange(
   const set = findSorted(tx, keys, key);
   if (set === undefined) return 0;
   const { size } = set;
-  const slice = sliceOf(set, { range });
+  const slice = sliceForRangeQuery(set, { range });
   const isAll = size >= CLEARED_SIZE_MIN && slice.limit === size;
   if (isAll && set.countIn(slice.places) === size) set.collection.clear(tx);
   else for (const entry of set.read(slice)) set.remove(tx, entry);
@@ -105,35 +109,39 @@ export function removeSortedRange(
   return size - set.size;
 }
 
-export interface SortedPop {
+export interface SortedSetPopRequest {
   readonly key: Key;
   readonly end: "min" | "max";
   readonly count: number;
 }
 
 /** Implements ZPOPMIN and ZPOPMAX. */
-export function popFromSorted(tx: Transaction, keys: KeyContext, pop: SortedPop): Scored[] {
+export function popFromSortedSet(
+  tx: Transaction,
+  keys: KeyContext,
+  pop: SortedSetPopRequest,
+): ScoredMember[] {
   const set = findSorted(tx, keys, pop.key);
   if (set === undefined || pop.count === 0) return [];
   const reverse = pop.end === "max";
   const limit = Math.min(pop.count, set.size);
-  const slice = { places: allPlaces, reverse, skip: 0, limit };
+  const slice = { places: allSortKeys, reverse, skip: 0, limit };
   const next = limit === 1 && !reverse ? set.next() : undefined;
-  const entries = next === undefined ? listScored(set.read(slice)) : [next];
+  const entries = next === undefined ? collectScoredMembers(set.read(slice)) : [next];
   for (const entry of entries) set.remove(tx, entry);
   set.save(tx, reverse ? "zpopmax" : "zpopmin");
   return entries;
 }
 
 /** Implements ZRANGE and its variants. */
-export function sortedRange(set: SortedSet | undefined, query: RangeQuery): Scored[] {
-  return set === undefined ? [] : listScored(set.read(sliceOf(set, query)));
+export function sortedRange(set: SortedSet | undefined, query: RangeQuery): ScoredMember[] {
+  return set === undefined ? [] : collectScoredMembers(set.read(sliceForRangeQuery(set, query)));
 }
 
 /** Collects members for a reply. */
-export function listScored(entries: Iterable<Scored>): Scored[] {
+export function collectScoredMembers(entries: Iterable<ScoredMember>): ScoredMember[] {
   const limit = new ResultLimit();
-  const list: Scored[] = [];
+  const list: ScoredMember[] = [];
   for (const entry of entries) {
     limit.add(entry.member.length);
     list.push(entry);
@@ -145,10 +153,14 @@ export function listScored(entries: Iterable<Scored>): Scored[] {
  * Replaces a key of any type with a sorted set of distinct `entries`, or deletes it if there are
  * none.
  */
-export function storeSorted(
+export function storeSortedSet(
   tx: Transaction,
   keys: KeyContext,
-  { key, entries, event }: Pick<SortedAdd, "key" | "entries"> & { readonly event: string },
+  {
+    key,
+    entries,
+    event,
+  }: Pick<SortedSetAddRequest, "key" | "entries"> & { readonly event: string },
 ): number {
   if (entries.length === 0) {
     deleteKey(tx, keys, key);

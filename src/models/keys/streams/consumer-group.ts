@@ -6,7 +6,7 @@ import { CronosError } from "../../../base/errors.ts";
 import { keyAfterPrefix, keyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { shortened } from "../rows.ts";
+import { shortenLongName } from "../rows.ts";
 import { allIds } from "./stream-id.ts";
 import type { IdRange, StreamId } from "./stream-id.ts";
 import {
@@ -166,7 +166,7 @@ export class ConsumerGroup {
   }
 
   #consumerRow(name: Key): Key {
-    return `${this.#prefix}c${shortened(name)}`;
+    return `${this.#prefix}c${shortenLongName(name)}`;
   }
 
   #pendingRow(id: StreamId): Key {
@@ -179,7 +179,7 @@ export class ConsumerGroup {
 }
 
 function groupRow({ prefix }: Stream, name: Key): Key {
-  return `${prefix}g${shortened(name)}`;
+  return `${prefix}g${shortenLongName(name)}`;
 }
 
 function damaged(): never {

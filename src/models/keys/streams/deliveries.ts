@@ -8,7 +8,7 @@ import type { IdRange, StreamId } from "./stream-id.ts";
 import type { PendingEntry, StreamState } from "./stream-rows.ts";
 import type { StreamEntry } from "./stream.ts";
 
-export const UNKNOWN = -1;
+export const ENTRIES_READ_UNKNOWN = -1;
 /** XAUTOCLAIM scans this many pending entries for each entry that it may return. */
 const ATTEMPTS_PER_ENTRY = 10;
 
@@ -21,15 +21,19 @@ export interface GroupRead {
 }
 
 /** Implements XREADGROUP with ">". Without new entries it writes nothing. */
-export function deliverNew(tx: Transaction, group: ConsumerGroup, read: GroupRead): StreamEntry[] {
+export function deliverNewEntries(
+  tx: Transaction,
+  group: ConsumerGroup,
+  read: GroupRead,
+): StreamEntry[] {
   const { stream, state } = group;
   const { consumer } = read;
   const entries = stream.after(state.lastId, read.count, read.limit);
   if (entries.length === 0) return entries;
   group.touchConsumer(tx, consumer);
   for (const { id } of entries) {
-    const canCount = state.entriesRead !== UNKNOWN && !hasGapsFrom(stream, id);
-    state.entriesRead = canCount ? state.entriesRead + 1 : addedUpTo(stream, id);
+    const canCount = state.entriesRead !== ENTRIES_READ_UNKNOWN && !hasGapsFrom(stream, id);
+    state.entriesRead = canCount ? state.entriesRead + 1 : entriesAddedUpTo(stream, id);
     state.lastId = id;
     if (!read.noAck) group.putPending(tx, { id, consumer, deliveredAt: stream.now, deliveries: 1 });
   }
@@ -40,7 +44,7 @@ export function deliverNew(tx: Transaction, group: ConsumerGroup, read: GroupRea
 /**
  * Implements XREADGROUP with an id, which redelivers the consumer's pending entries after that id.
  */
-export function deliverAgain(
+export function redeliverPending(
   tx: Transaction,
   group: ConsumerGroup,
   read: GroupRead & { readonly after: StreamId },
@@ -89,7 +93,7 @@ export function idleMs({ stream }: ConsumerGroup, entry: PendingEntry): number {
   return Math.max(0, stream.now - entry.deliveredAt);
 }
 
-export interface Claim {
+export interface StreamClaimOptions {
   readonly consumer: Key;
   readonly minIdleMs: number;
   /** The JUSTID option: the claim does not increase the delivery count. */
@@ -107,7 +111,7 @@ export interface Claim {
 export function claimEntries(
   tx: Transaction,
   group: ConsumerGroup,
-  claim: Claim & { readonly ids: readonly StreamId[]; readonly lastId: StreamId },
+  claim: StreamClaimOptions & { readonly ids: readonly StreamId[]; readonly lastId: StreamId },
 ): StreamId[] {
   const { state } = group;
   const { pending, lastId } = state;
@@ -121,7 +125,7 @@ export function claimEntries(
 export function claimIdle(
   tx: Transaction,
   group: ConsumerGroup,
-  claim: Claim & { readonly start: StreamId; readonly count: number },
+  claim: StreamClaimOptions & { readonly start: StreamId; readonly count: number },
 ): { readonly next: StreamId; readonly claimed: StreamId[]; readonly deleted: StreamId[] } {
   const chosen: StreamId[] = [];
   let next = lowestId;
@@ -146,7 +150,7 @@ export function claimIdle(
 function claimOne(
   tx: Transaction,
   group: ConsumerGroup,
-  { id, claim }: { readonly id: StreamId; readonly claim: Claim },
+  { id, claim }: { readonly id: StreamId; readonly claim: StreamClaimOptions },
 ): "claimed" | "deleted" | "skipped" {
   const { stream } = group;
   if (!stream.has(id)) return group.deletePending(tx, id) ? "deleted" : "skipped";
@@ -167,9 +171,10 @@ function claimOne(
 export function lagOf({ stream, state }: ConsumerGroup): number | undefined {
   const { entriesAdded } = stream.state;
   if (entriesAdded === 0) return 0;
-  const isCounted = state.entriesRead !== UNKNOWN && !hasGapsFrom(stream, state.lastId);
-  const read = isCounted ? state.entriesRead : addedUpTo(stream, state.lastId);
-  return read === UNKNOWN ? undefined : entriesAdded - read;
+  const isCounted =
+    state.entriesRead !== ENTRIES_READ_UNKNOWN && !hasGapsFrom(stream, state.lastId);
+  const read = isCounted ? state.entriesRead : entriesAddedUpTo(stream, state.lastId);
+  return read === ENTRIES_READ_UNKNOWN ? undefined : entriesAdded - read;
 }
 
 export interface StreamCounters {
@@ -186,10 +191,10 @@ function hasGapsFrom({ length, state }: StreamCounters, id: StreamId): boolean {
  * Returns the number of entries ever added up to `id`, or UNKNOWN unless `id` is at an end of the
  * stream.
  */
-export function addedUpTo(stream: StreamCounters, id: StreamId): number {
+export function entriesAddedUpTo(stream: StreamCounters, id: StreamId): number {
   const { entriesAdded, firstId, lastId } = stream.state;
-  if (id > lastId) return UNKNOWN;
+  if (id > lastId) return ENTRIES_READ_UNKNOWN;
   if (id === lastId || stream.length === 0) return entriesAdded;
-  if (id > firstId || hasGapsFrom(stream, firstId)) return UNKNOWN;
+  if (id > firstId || hasGapsFrom(stream, firstId)) return ENTRIES_READ_UNKNOWN;
   return entriesAdded - stream.length + (id === firstId ? 1 : 0);
 }

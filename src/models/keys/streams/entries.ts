@@ -2,12 +2,12 @@
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { KeyError, noSuchKey } from "../key-error.ts";
-import { changed } from "../keys.ts";
+import { notifyKeyChanged } from "../keys.ts";
 import type { KeyContext } from "../keys.ts";
-import { adjacentId, ID_BYTES, idPart, lowestId, lowestPart } from "./stream-id.ts";
+import { adjacentId, ID_BYTES, encodeIdPart, lowestId, lowestIdPart } from "./stream-id.ts";
 import type { StreamId } from "./stream-id.ts";
 import { Stream } from "./stream.ts";
-import type { Trim } from "./stream.ts";
+import type { StreamTrimOptions } from "./stream.ts";
 
 export interface NewEntry {
   readonly key: Key;
@@ -18,7 +18,7 @@ export interface NewEntry {
   readonly id: Key | undefined;
   readonly fields: readonly Uint8Array[];
   readonly onlyIfExists?: boolean;
-  readonly trim?: Trim | undefined;
+  readonly trim?: StreamTrimOptions | undefined;
   readonly blockEntries?: number;
 }
 
@@ -37,7 +37,7 @@ export function addEntry(tx: Transaction, keys: KeyContext, entry: NewEntry): St
   stream.append(tx, { id, fields }, entry.blockEntries);
   const trimmed = trim === undefined ? 0 : stream.trim(tx, trim);
   stream.save(tx, "xadd");
-  if (trimmed > 0) changed(tx, keys, { event: "xtrim", key });
+  if (trimmed > 0) notifyKeyChanged(tx, keys, { event: "xtrim", key });
   return id;
 }
 
@@ -47,7 +47,8 @@ function newId({ state, now }: Stream, wanted: Key | undefined): StreamId {
     const text = "The stream has exhausted the last possible ID, unable to add more items";
     throw new KeyError(`ERR ${text}`);
   }
-  const lowest = wanted?.length === ID_BYTES ? wanted : (wanted ?? idPart(now)) + lowestPart;
+  const lowest =
+    wanted?.length === ID_BYTES ? wanted : (wanted ?? encodeIdPart(now)) + lowestIdPart;
   const id = lowest > next ? lowest : next;
   if (wanted === undefined || id.startsWith(wanted)) return id;
   throw new KeyError(
@@ -63,7 +64,7 @@ export function deleteEntries(tx: Transaction, stream: Stream, ids: readonly Str
 }
 
 /** Implements XTRIM. Returns the number of removed entries. */
-export function trimStream(tx: Transaction, stream: Stream, trim: Trim): number {
+export function trimStream(tx: Transaction, stream: Stream, trim: StreamTrimOptions): number {
   const removed = stream.trim(tx, trim);
   if (removed > 0) stream.save(tx, "xtrim");
   return removed;
@@ -83,14 +84,16 @@ export function setStreamId(tx: Transaction, keys: KeyContext, position: StreamP
   if (stream === undefined) throw new KeyError(noSuchKey);
   const { state } = stream;
   const { id, entriesAdded = state.entriesAdded, maxDeletedId } = position;
-  if (id < (stream.lastEntry()?.id ?? lowestId)) throw tooSmall("ID", "the target stream top item");
-  if (entriesAdded < stream.length) throw tooSmall("entries_added", "the target stream length");
+  if (id < (stream.lastEntry()?.id ?? lowestId))
+    throw xsetidTooSmallError("ID", "the target stream top item");
+  if (entriesAdded < stream.length)
+    throw xsetidTooSmallError("entries_added", "the target stream length");
   stream.setLastId(tx, id);
   state.entriesAdded = entriesAdded;
   if (maxDeletedId !== lowestId) state.maxDeletedId = maxDeletedId;
   stream.save(tx, "xsetid");
 }
 
-export function tooSmall(argument: string, bound: string): KeyError {
+export function xsetidTooSmallError(argument: string, bound: string): KeyError {
   return new KeyError(`ERR The ${argument} specified in XSETID is smaller than ${bound}`);
 }

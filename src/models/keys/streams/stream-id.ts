@@ -8,11 +8,11 @@ import type { Key } from "../../../base/key.ts";
 export type StreamId = Key;
 
 export const ID_BYTES = 16;
-export const PART_BYTES = 8;
-export const lowestPart = "\0".repeat(PART_BYTES);
-export const highestPart = "\xff".repeat(PART_BYTES);
-export const lowestId: StreamId = lowestPart + lowestPart;
-export const highestId: StreamId = highestPart + highestPart;
+export const ID_PART_BYTES = 8;
+export const lowestIdPart = "\0".repeat(ID_PART_BYTES);
+export const highestIdPart = "\xff".repeat(ID_PART_BYTES);
+export const lowestId: StreamId = lowestIdPart + lowestIdPart;
+export const highestId: StreamId = highestIdPart + highestIdPart;
 
 /** A range of stream ids that includes both `start` and `end`. */
 export interface IdRange {
@@ -26,7 +26,7 @@ export interface IdRange {
 export const allIds: IdRange = { start: lowestId, end: highestId, count: Number.POSITIVE_INFINITY };
 
 /** Encodes a number below 2^48 as the milliseconds or the sequence number of an id. */
-export function idPart(value: number): Key {
+export function encodeIdPart(value: number): Key {
   return `\0\0${keyU48(value)}`;
 }
 
@@ -34,25 +34,25 @@ export function idPart(value: number): Key {
  * Parses "ms-seq", or "ms" with the given sequence number. Returns undefined if the text is
  * invalid.
  */
-export function parseId(text: string, sequence = lowestPart): StreamId | undefined {
+export function parseId(text: string, sequence = lowestIdPart): StreamId | undefined {
   const dash = text.indexOf("-");
-  const first = parsePart(dash < 0 ? text : text.slice(0, dash));
-  const second = dash < 0 ? sequence : parsePart(text.slice(dash + 1));
+  const first = parseIdPart(dash < 0 ? text : text.slice(0, dash));
+  const second = dash < 0 ? sequence : parseIdPart(text.slice(dash + 1));
   return first === undefined || second === undefined ? undefined : first + second;
 }
 
-export function parsePart(text: string): Key | undefined {
+export function parseIdPart(text: string): Key | undefined {
   if (!/^\+?\d{1,127}$/.test(text)) return undefined;
-  if (text.length <= 14) return idPart(Number(text));
+  if (text.length <= 14) return encodeIdPart(Number(text));
   const value = BigInt(text);
   if (value !== BigInt.asUintN(64, value)) return undefined;
-  const bytes = Buffer.allocUnsafe(PART_BYTES);
+  const bytes = Buffer.allocUnsafe(ID_PART_BYTES);
   bytes.writeBigUInt64BE(value);
   return keyFromBytes(bytes);
 }
 
 export function idText(id: StreamId): string {
-  return `${partAt(id, 0)}-${partAt(id, PART_BYTES)}`;
+  return `${partAt(id, 0)}-${partAt(id, ID_PART_BYTES)}`;
 }
 
 /** Returns the next or the previous id; undefined if there is none. */

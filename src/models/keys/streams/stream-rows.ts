@@ -1,6 +1,6 @@
 /** The values of a stream's rows. docs/design/formats/keys.md has their layouts. */
 import { asBuffer } from "../../../base/as-buffer.ts";
-import { latin1Of } from "../../../base/buffer-view.ts";
+import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
@@ -61,7 +61,7 @@ const newState = Buffer.alloc(STATE_BYTES);
 
 export function decodeState(state: Buffer): StreamState {
   const bytes = state.length === 0 ? newState : state;
-  const ids = latin1Of(bytes, 0, 64);
+  const ids = decodeLatin1(bytes, 0, 64);
   return {
     lastId: ids.slice(0, 16),
     firstId: ids.slice(16, 32),
@@ -114,9 +114,9 @@ export function putFields(tx: Transaction, row: Key, fields: readonly Uint8Array
 export function decodeGroup(row: Uint8Array): GroupState {
   const bytes = asBuffer(row);
   return {
-    name: latin1Of(bytes, 42, bytes.length),
+    name: decodeLatin1(bytes, 42, bytes.length),
     number: bytes.readUIntLE(0, 6),
-    lastId: latin1Of(bytes, 6, 22),
+    lastId: decodeLatin1(bytes, 6, 22),
     entriesRead: bytes.readDoubleLE(22),
     pending: bytes.readUIntLE(30, 6),
     consumers: bytes.readUIntLE(36, 6),
@@ -136,7 +136,7 @@ export function encodeGroup(group: GroupState): Buffer {
 export function decodeConsumer(row: Uint8Array): Consumer {
   const bytes = asBuffer(row);
   return {
-    name: latin1Of(bytes, 18, bytes.length),
+    name: decodeLatin1(bytes, 18, bytes.length),
     number: bytes.readUIntLE(0, 6),
     seenAt: bytes.readUIntLE(6, 6),
     pending: bytes.readUIntLE(12, 6),
@@ -153,7 +153,7 @@ export function encodeConsumer(consumer: Consumer): Buffer {
 
 export function decodePending(id: StreamId, row: Uint8Array): PendingEntry {
   const bytes = asBuffer(row);
-  const consumer = latin1Of(bytes, 14, bytes.length);
+  const consumer = decodeLatin1(bytes, 14, bytes.length);
   return { id, consumer, deliveredAt: bytes.readUIntLE(0, 6), deliveries: bytes.readDoubleLE(6) };
 }
 

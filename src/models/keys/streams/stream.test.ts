@@ -7,7 +7,7 @@ import { must } from "../../../base/assert.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { ResultLimit } from "../result-limit.ts";
 import { ConsumerGroup } from "./consumer-group.ts";
-import { claimIdle, deliverNew } from "./deliveries.ts";
+import { claimIdle, deliverNewEntries } from "./deliveries.ts";
 import { addEntry, trimStream } from "./entries.ts";
 import { allIds, lowestId } from "./stream-id.ts";
 import { Stream } from "./stream.ts";
@@ -89,7 +89,12 @@ test("entries are claimed once idle, and a destroyed group leaves no rows", asyn
   db.run((tx, at) => {
     const position = { lastId: lowestId, entriesRead: 0 };
     const group = ConsumerGroup.create(Stream.open(tx, at, key), name, position);
-    deliverNew(tx, group, { consumer: name, count: 1, noAck: false, limit: new ResultLimit() });
+    deliverNewEntries(tx, group, {
+      consumer: name,
+      count: 1,
+      noAck: false,
+      limit: new ResultLimit(),
+    });
   });
   const claim = { consumer: "b", minIdleMs: 100, justIds: false, start: lowestId, count: 1 };
   for (const expected of [[], [id], []]) {

@@ -40,7 +40,7 @@ export interface StreamEntry {
 }
 
 /** Entries beyond `maxLength` and entries below `minId` are removed, oldest first. */
-export interface Trim {
+export interface StreamTrimOptions {
   readonly maxLength: number;
   readonly minId: StreamId;
   readonly isApproximate: boolean;
@@ -158,7 +158,7 @@ export class Stream {
   }
 
   /** Returns how many entries were removed. */
-  trim(tx: Transaction, trim: Trim): number {
+  trim(tx: Transaction, trim: StreamTrimOptions): number {
     const { state, length } = this;
     const head = this.#head();
     if (length > 0 && this.#isTrimmed(head, trim, 0)) this.#trimBlocks(tx, trim);
@@ -189,12 +189,12 @@ export class Stream {
    * Returns whether the trim removes this whole block, given that it removes `removed` earlier
    * entries.
    */
-  #isTrimmed({ lastId, count }: Block, trim: Trim, removed: number): boolean {
+  #isTrimmed({ lastId, count }: Block, trim: StreamTrimOptions, removed: number): boolean {
     if (removed + count > trim.limit) return false;
     return this.length - removed - count >= trim.maxLength || lastId < trim.minId;
   }
 
-  #trimBlocks(tx: Transaction, trim: Trim): void {
+  #trimBlocks(tx: Transaction, trim: StreamTrimOptions): void {
     const { state } = this;
     let last = this.#head();
     let removed = 0;
@@ -218,7 +218,7 @@ export class Stream {
   }
 
   /** Removes single entries of the first block. */
-  #trimHead(tx: Transaction, { maxLength, minId }: Trim): void {
+  #trimHead(tx: Transaction, { maxLength, minId }: StreamTrimOptions): void {
     const { state } = this;
     const head = this.#head();
     const ids: StreamId[] = [];

@@ -15,7 +15,11 @@
  * merge walks the buckets in operations of bounded size, and resumes after a crash. It also builds
  * the Bloom filter, without which every new series would cost a read.
  */
-import { addToFilter, filterHas, filterWords } from "../../../base/bloom-filter.ts";
+import {
+  addToBloomFilter,
+  bloomFilterMayContain,
+  bloomFilterWordCount,
+} from "../../../base/bloom-filter.ts";
 import type { Key } from "../../../base/key.ts";
 import { readKeyU32 } from "../../../base/key.ts";
 import { mixBits } from "../../../base/mix-bits.ts";
@@ -122,7 +126,8 @@ export class HashIndex {
   find(view: ReadView, { hash, measurementId }: HashPlace, isSeries: IsSeries): number {
     const seriesId = this.#table.find(hash, measurementId, isSeries);
     if (seriesId !== 0 || this.#layout.count === 0) return seriesId;
-    if (this.#filter !== undefined && !filterHas(this.#filter, hash, mixBits(hash))) return 0;
+    if (this.#filter !== undefined && !bloomFilterMayContain(this.#filter, hash, mixBits(hash)))
+      return 0;
     const bytes = view.get(this.#bucketOf(hash));
     if (bytes === undefined) return 0;
     const entries = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -239,7 +244,7 @@ export class HashIndex {
       order[place] = entry;
     }
     const filter =
-      done === 0 ? new Uint32Array(filterWords(count + entries, FILTER_BITS)) : undefined;
+      done === 0 ? new Uint32Array(bloomFilterWordCount(count + entries, FILTER_BITS)) : undefined;
     return { entries, order, starts, filter };
   }
 
@@ -256,7 +261,7 @@ export class HashIndex {
     if (filter !== undefined) {
       for (let at = 0; at < entries.length; at += ENTRY_WORDS) {
         const hash = entries[at] as number;
-        addToFilter(filter, hash, mixBits(hash));
+        addToBloomFilter(filter, hash, mixBits(hash));
       }
     }
     const before = (old?.length ?? 0) / ENTRY_BYTES;

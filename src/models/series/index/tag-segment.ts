@@ -13,7 +13,7 @@
  * and value lists all series of the measurement.
  */
 import type { Key } from "../../../base/key.ts";
-import { keyU32, sharedBytes } from "../../../base/key.ts";
+import { keyU32, commonPrefixLength } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { SegmentCursor } from "../../segments/merged-cursors.ts";
@@ -173,7 +173,7 @@ export class TagSegmentWriter {
   }
 
   #addSeparator(): void {
-    const length = Math.min(sharedBytes(this.#last, this.#value) + 1, SEPARATOR_BYTES_MAX);
+    const length = Math.min(commonPrefixLength(this.#last, this.#value) + 1, SEPARATOR_BYTES_MAX);
     const separator = this.#value.slice(0, length);
     this.#separators.leb(separator.length);
     this.#separators.binary(separator);

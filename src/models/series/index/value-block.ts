@@ -7,7 +7,7 @@
  *
  * Numbers are LEB128. A value with many ids has several consecutive entries.
  */
-import { sharedBytes } from "../../../base/key.ts";
+import { commonPrefixLength } from "../../../base/key.ts";
 import { writeVarint } from "../../../base/protobuf.ts";
 import { IndexReader, IndexWriter, LEB_BYTES_MAX } from "../columns/index-bytes.ts";
 import type { SeriesIds } from "./series-ids.ts";
@@ -39,7 +39,7 @@ export class ValueBlockWriter {
   /** Appends a value with the first `count` of `ids`. Both values and ids must be ascending. */
   add(value: string, ids: SeriesIds, count = ids.length): void {
     const writer = this.#writer;
-    const shared = sharedBytes(this.#last, value);
+    const shared = commonPrefixLength(this.#last, value);
     this.#last = value;
     writer.leb(shared);
     writer.leb(value.length - shared);

@@ -2,7 +2,7 @@
  * Suggests the likely cause when a line cannot be parsed because of how it was typed or saved. The
  * error messages of InfluxDB 1.x say only where the parser stopped.
  */
-import { notUtf8 } from "../../../base/plain-text.ts";
+import { describeUtf8Error } from "../../../base/plain-text.ts";
 
 const causes: readonly (readonly [RegExp, string])[] = [
   [/[“”„‟«»‘’]/, 'typographic quotes, use "'],
@@ -33,6 +33,6 @@ export function withCause(line: string, reason: string): string {
 
 /** Returns an error message if the line is not valid UTF-8. `number` is the 1-based line number. */
 export function foreignByte(line: Buffer, number: number): string | undefined {
-  const fault = notUtf8(line, number);
+  const fault = describeUtf8Error(line, number);
   return fault === undefined ? undefined : `not UTF-8: ${fault}`;
 }

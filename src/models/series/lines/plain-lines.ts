@@ -5,11 +5,11 @@
  * The parser itself skips the \r of Windows line endings. A lone \r (classic Mac OS) ends a line
  * only if the text has no newlines and begins with a valid line. Otherwise it is data.
  */
-import { plainBytes } from "../../../base/plain-text.ts";
+import { normalizeToUtf8 } from "../../../base/plain-text.ts";
 import { byte, endOfContent, endOfLine, scanLine, skipWhite } from "./line-scan.ts";
 
 export function plainLines(lines: Uint8Array): Buffer {
-  const bytes = plainBytes(lines);
+  const bytes = normalizeToUtf8(lines);
   const first = bytes.indexOf(byte.return);
   // The parser also skips a carriage return at the very end.
   if (first < 0 || first === bytes.length - 1 || bytes.includes(byte.newline)) return bytes;

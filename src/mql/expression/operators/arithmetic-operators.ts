@@ -10,10 +10,10 @@ import {
   modulo,
   multiply,
   round,
-  shortestInt,
+  narrowestInteger,
   subtract,
   toDouble,
-  toWhole,
+  toExactBigInt,
 } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { BsonDate, Decimal128, Double, isNumeric, typeName } from "../../../bson/types.ts";
@@ -78,7 +78,7 @@ function sum(values: readonly Value[]): Value {
     }
   }
   if (hasDate) return dateAt(roundedDouble(total), "$add");
-  return isShort && typeof total === "bigint" ? shortestInt(total) : total;
+  return isShort && typeof total === "bigint" ? narrowestInteger(total) : total;
 }
 
 /** Rounds to whole milliseconds, with ties to even as in MongoDB. */
@@ -108,7 +108,7 @@ function product(values: readonly Value[]): Value {
     isShort &&= typeof value === "number";
     total = multiply(total, value);
   }
-  return isShort && typeof total === "bigint" ? shortestInt(total) : total;
+  return isShort && typeof total === "bigint" ? narrowestInteger(total) : total;
 }
 
 function quotient(a: Value, b: Value): Value {
@@ -145,7 +145,7 @@ function rounding(mode: "even" | "cut"): Operator {
       if (!isNumeric(value)) {
         throw mqlError(51081, `${name} only supports numeric types, not ${typeName(value)}`);
       }
-      const count = isNumeric(places) ? toWhole(places) : undefined;
+      const count = isNumeric(places) ? toExactBigInt(places) : undefined;
       if (count === undefined) {
         throw mqlError(51082, `precision argument to  ${name} must be a integral value`);
       }

@@ -1,7 +1,7 @@
 /** Implements $dateAdd, $dateSubtract, $dateDiff and $dateTrunc. */
 import { TIME_MAX, utc } from "../../../base/time-zone.ts";
 import type { TimeZone } from "../../../base/time-zone.ts";
-import { toWhole } from "../../../bson/arithmetic.ts";
+import { toExactBigInt } from "../../../bson/arithmetic.ts";
 import { BsonDate, isNumeric, typeName } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
@@ -75,7 +75,7 @@ function moving(sign: 1 | -1): Operator {
     if (unit === undefined) {
       throw mqlError("FailedToParse", `unknown time unit value: ${given.unit}`);
     }
-    const amount = isNumeric(given.amount) ? toWhole(given.amount) : undefined;
+    const amount = isNumeric(given.amount) ? toExactBigInt(given.amount) : undefined;
     if (amount === undefined) {
       throw mqlError(5166405, `${name} expects integer amount of time units`);
     }
@@ -135,7 +135,7 @@ function truncation(
 }
 
 function binSizeOf(value: Value, name: string): number {
-  const size = isNumeric(value) ? toWhole(value) : undefined;
+  const size = isNumeric(value) ? toExactBigInt(value) : undefined;
   if (size === undefined) {
     const text = `${name} requires 'binSize' to be a 64-bit integer, but got value`;
     throw mqlError(5439017, `${text} '${showValue(value)}' of type ${typeName(value)}`);

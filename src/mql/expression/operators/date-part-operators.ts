@@ -4,9 +4,9 @@
  */
 import {
   DAY_MS,
-  dayOf,
+  epochDaysToDate,
   dayOfYear,
-  daysAt,
+  localTimeToEpochDays,
   HOUR_MS,
   isoWeekOf,
   MINUTE_MS,
@@ -15,8 +15,8 @@ import {
   weekdayOf,
   weekOfYear,
 } from "../../../base/calendar.ts";
-import { timeOfLocal } from "../../../base/time-zone.ts";
-import { toWhole } from "../../../bson/arithmetic.ts";
+import { localTimeToInstant } from "../../../base/time-zone.ts";
+import { toExactBigInt } from "../../../bson/arithmetic.ts";
 import { BsonDate, isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -45,9 +45,9 @@ const partsOfClock = {
 } satisfies Record<string, PartOf>;
 
 const naturalParts = {
-  year: (_, days) => dayOf(days).year,
-  month: (_, days) => dayOf(days).month,
-  day: (_, days) => dayOf(days).day,
+  year: (_, days) => epochDaysToDate(days).year,
+  month: (_, days) => epochDaysToDate(days).month,
+  day: (_, days) => epochDaysToDate(days).day,
   ...partsOfClock,
 } satisfies Record<string, PartOf>;
 
@@ -102,7 +102,7 @@ function datePart(partOf: PartOf): Operator {
       if (isNullish(value) || (timezone !== undefined && isNullish(zone))) return null;
       const time = dateArgument(value);
       const local = timezone === undefined ? time : time + zoneArgument(zone).offsetAt(time);
-      return partOf(local, daysAt(local));
+      return partOf(local, localTimeToEpochDays(local));
     });
   };
 }
@@ -143,7 +143,7 @@ function toParts(given: Given<"date" | "timezone" | "iso8601">): Value {
   const parts: Readonly<Record<string, PartOf>> = iso8601 ? isoParts : naturalParts;
   const result = new Map<string, BsonValue>();
   for (const [name, partOf] of Object.entries(parts))
-    result.set(name, partOf(local, daysAt(local)));
+    result.set(name, partOf(local, localTimeToEpochDays(local)));
   return result;
 }
 
@@ -187,7 +187,7 @@ function fromParts(given: Given<PartName | "timezone">): Value {
   for (const [name, value] of Object.entries(given)) {
     if (name !== "timezone") fields[name as PartName] = fieldOf(name as PartName, value);
   }
-  return new BsonDate(checkedTime(timeOfLocal(zoneOf(given), localOfFields(fields))));
+  return new BsonDate(checkedTime(localTimeToInstant(zoneOf(given), localOfFields(fields))));
 }
 
 const SHORT_MIN = -32768;
@@ -196,7 +196,7 @@ const SHORT_MAX = 32767;
 const MILLISECONDS_MAX = 2 ** 63 / 1000;
 
 function fieldOf(name: PartName, value: Value): number {
-  const whole = isNumeric(value) ? toWhole(value) : undefined;
+  const whole = isNumeric(value) ? toExactBigInt(value) : undefined;
   if (whole === undefined || whole >= 2n ** 63n || whole < -(2n ** 63n)) {
     const found = `${typeName(value)} with value ${showValue(value)}`;
     throw mqlError(40515, `'${name}' must evaluate to an integer, found ${found}`);

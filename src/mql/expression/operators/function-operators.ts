@@ -2,11 +2,17 @@
  * Implements the power, logarithm and trigonometric operators. They compute with doubles, or with
  * decimals if an operand is a decimal.
  */
-import { isInteger, isZero, shortestInt, toDecimal, toDouble } from "../../../bson/arithmetic.ts";
+import {
+  isInteger,
+  isZero,
+  narrowestInteger,
+  toDecimal,
+  toDouble,
+} from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { writeDecimal } from "../../../bson/decimal.ts";
 import type { Decimal, FiniteDecimal } from "../../../bson/decimal.ts";
-import { Decimal128, doubleOf, isNumeric, typeName } from "../../../bson/types.ts";
+import { Decimal128, toBsonDouble, isNumeric, typeName } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { showValue } from "../../show-value.ts";
 import {
@@ -76,7 +82,7 @@ function ofOne(
     const operator = numeric((value) => {
       const plain = toDouble(value);
       check?.(plain, call.name);
-      if (!(value instanceof Decimal128)) return doubleOf(double(plain));
+      if (!(value instanceof Decimal128)) return toBsonDouble(double(plain));
       countDecimals(plain, call);
       const parts = toDecimal(value);
       // For infinity and NaN, the result is computed as a double and converted.
@@ -132,7 +138,7 @@ function finiteDecimals(
  */
 function resultOf(value: number, a: BsonNumber, b: BsonNumber): BsonNumber {
   const isDecimal = a instanceof Decimal128 || b instanceof Decimal128;
-  return isDecimal ? writeDecimal(toDecimal(value, 34)) : doubleOf(value);
+  return isDecimal ? writeDecimal(toDecimal(value, 34)) : toBsonDouble(value);
 }
 
 function logarithm(value: Value, base: Value, call: Call): Value {
@@ -172,7 +178,7 @@ function power(base: Value, exponent: Value, call: Call): Value {
   if (isInteger(base) && isInteger(exponent)) {
     const whole = wholePower(BigInt(base), BigInt(exponent));
     const isLong = typeof base === "bigint" || typeof exponent === "bigint";
-    if (whole !== undefined) return isLong ? whole : shortestInt(whole);
+    if (whole !== undefined) return isLong ? whole : narrowestInteger(whole);
   }
   return resultOf(toDouble(base) ** to, base, exponent);
 }

@@ -1,5 +1,5 @@
 /** Implements $rand and $meta, and rejects operators that need JavaScript or hashed indexes. */
-import { doubleOf, isArray, isDocument } from "../../../bson/types.ts";
+import { toBsonDouble, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import type { Expression } from "../expression.ts";
@@ -24,7 +24,7 @@ function compileRand(argument: BsonValue, { scope }: Call): Expression {
   if (!isEmpty) throw mqlError(3040501, "$rand does not currently accept arguments");
   const { random } = scope.query;
   if (random === undefined) throw mqlError("BadValue", "$rand cannot be used here");
-  return { evaluate: () => doubleOf(random()), isConstant: false, fields: noFields };
+  return { evaluate: () => toBsonDouble(random()), isConstant: false, fields: noFields };
 }
 
 const metaNames: ReadonlySet<string> = new Set([

@@ -2,7 +2,7 @@
  * Implements $convert and its shorthands, $type, $isNumber, and the size and timestamp operators.
  */
 import { isCronosError } from "../../../base/errors.ts";
-import { toWhole } from "../../../bson/arithmetic.ts";
+import { toExactBigInt } from "../../../bson/arithmetic.ts";
 import {
   Binary,
   bsonTypes,
@@ -11,7 +11,7 @@ import {
   nameOfType,
   Timestamp,
   typeName,
-  typeNamed,
+  bsonTypeByName,
 } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
@@ -129,7 +129,7 @@ function targetOf(to: Value, format: Value, byteOrder: Value): ConversionTarget 
 function typeNumber(type: Value): number {
   if (typeof type === "string") {
     // "missing" is a type to which nothing can be converted.
-    const known = type === "missing" ? 0 : typeNamed(type);
+    const known = type === "missing" ? 0 : bsonTypeByName(type);
     if (known === undefined) throw mqlError("BadValue", `Unknown type name: ${type}`);
     return known;
   }
@@ -137,7 +137,7 @@ function typeNumber(type: Value): number {
     const text = "$convert's 'to' argument must be a string or number, but is";
     throw mqlError("FailedToParse", `${text} ${typeName(type)}`);
   }
-  const whole = toWhole(type);
+  const whole = toExactBigInt(type);
   if (whole === undefined) {
     const text = "In $convert, numeric 'to' argument is not an integer";
     throw mqlError("FailedToParse", text);
@@ -149,7 +149,7 @@ function typeNumber(type: Value): number {
 }
 
 function subtypeOf(value: BsonValue): number {
-  const subtype = isNumeric(value) ? toWhole(value) : undefined;
+  const subtype = isNumeric(value) ? toExactBigInt(value) : undefined;
   const isKnown = subtype !== undefined && subtype >= 0n && subtype <= 9n;
   const isCustom = subtype !== undefined && subtype >= 128n && subtype <= 255n;
   if (isKnown || isCustom) return Number(subtype);

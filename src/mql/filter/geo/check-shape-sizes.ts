@@ -1,5 +1,5 @@
 /** Limits the shapes of a query before they are parsed and validated, which cannot pause. */
-import { isNested } from "../../../bson/compare.ts";
+import { isDocumentOrArray } from "../../../bson/compare.ts";
 import { isNumeric } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { refuse } from "./place.ts";
@@ -16,7 +16,7 @@ export function checkShapeSizes(shapes: readonly BsonDocument[]): void {
   let rings = 0;
   /** Returns whether the value is a vertex. */
   const count = (value: BsonValue): boolean => {
-    if (!isNested(value)) return false;
+    if (!isDocumentOrArray(value)) return false;
     let numbers = 0;
     let own = 0;
     for (const each of value.values()) {

@@ -3,7 +3,7 @@
  * decoding would allocate an array for each vertex and could not pause.
  */
 import { countWork } from "../../../base/work-meter.ts";
-import { Elements, endOfValue, readValue } from "../../../bson/read.ts";
+import { ElementCursor, endOfValue, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
@@ -25,8 +25,8 @@ export class Encoded {
     this.raw = { bytes, type, at, end };
   }
 
-  elements(): Elements {
-    return new Elements(this.raw.bytes, this.raw.at);
+  elements(): ElementCursor {
+    return new ElementCursor(this.raw.bytes, this.raw.at);
   }
 }
 
@@ -74,7 +74,7 @@ export function partsOf(value: GeoValue | undefined): Iterable<GeoValue> {
   return isArray(value) ? value : isDocument(value) ? value.values() : [];
 }
 
-function* encodedParts(elements: Elements): Iterable<GeoValue> {
+function* encodedParts(elements: ElementCursor): Iterable<GeoValue> {
   while (elements.next()) yield geoValueOf(elements);
 }
 

@@ -1,6 +1,6 @@
 /** Reads the coordinates of GeoJSON lines and rings into typed arrays. */
 import { countWork } from "../../../base/work-meter.ts";
-import type { Elements } from "../../../bson/read.ts";
+import type { ElementCursor } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import type { BsonArray } from "../../../bson/types.ts";
 import type { Working } from "../../steps.ts";
@@ -83,7 +83,7 @@ function encodedPlaces(list: Encoded): PlaceReader {
  * Reads the usual vertex, an array of two doubles, directly. The layout is an i32 length and two
  * elements, each with a type byte, a one-byte name, 00 and a double.
  */
-function pairOfDoubles({ bytes, type, at }: Elements, view: DataView): Place | undefined {
+function pairOfDoubles({ bytes, type, at }: ElementCursor, view: DataView): Place | undefined {
   if (type !== bsonTypes.array) return undefined;
   if (!beginsDouble(bytes, at + 4) || !beginsDouble(bytes, at + 15)) return undefined;
   const x = view.getFloat64(at + 7, true);

@@ -10,7 +10,7 @@ import {
   isDocument,
   nameOfType,
   typeName,
-  typeOf,
+  bsonTypeOf,
 } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
@@ -216,7 +216,7 @@ function valueClause(path: string, operatorName: string, specifiedAs: BsonDocume
     const values = takesArrays ? found : found.flatMap((each) => (isArray(each) ? each : [each]));
     const considered =
       values.length === 1 ? { consideredValue: values[0] } : { consideredValues: values };
-    const isOther = types !== undefined && !values.some((each) => types.includes(typeOf(each)));
+    const isOther = types !== undefined && !values.some((each) => types.includes(bsonTypeOf(each)));
     if (isOther && !isMatch && values.length > 0) {
       const reason = "type did not match";
       return documentOf({ ...own, reason, ...typesOf(values), ...expected(types), ...considered });

@@ -3,7 +3,7 @@
  * failing keyword.
  */
 import { getOrCreate } from "../../../base/maps.ts";
-import { Elements, readValue } from "../../../bson/read.ts";
+import { ElementCursor, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes, documentOf, isArray, isDocument, nameOfType } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue, NamedValues } from "../../../bson/types.ts";
@@ -103,7 +103,7 @@ interface Part extends RawValue {
 /** Returns the fields of an object or the elements of an array. */
 function partsOf({ bytes, at }: RawValue): readonly Part[] {
   const parts: Part[] = [];
-  const elements = new Elements(bytes, at);
+  const elements = new ElementCursor(bytes, at);
   while (elements.next()) parts.push({ ...elements.keep(), name: elements.name });
   return parts;
 }

@@ -1,5 +1,5 @@
 /** Implements the $jsonSchema keywords for the fields of objects and the elements of arrays. */
-import { Elements } from "../../../bson/read.ts";
+import { ElementCursor } from "../../../bson/read.ts";
 import { BsonRegex, bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compilePattern } from "../../pattern.ts";
@@ -10,11 +10,11 @@ import { countOf, documentOf, namesOf, onlyFor, refuse, refuseKeyword } from "./
 import type { Keyword, KeywordCompiler } from "./keyword.ts";
 
 /** A test for one field or element. `place` is its index. */
-type ElementTest = (element: Elements, place: number) => boolean;
+type ElementTest = (element: ElementCursor, place: number) => boolean;
 
 function forEach(type: number, test: ElementTest): ValueTest {
   return onlyFor([type], (bytes, _type, at) => {
-    const elements = new Elements(bytes, at);
+    const elements = new ElementCursor(bytes, at);
     for (let place = 0; elements.next(); place++) if (!test(elements, place)) return false;
     return true;
   });
@@ -28,7 +28,7 @@ function countLimit(
   return (keyword) => {
     const wanted = countOf(keyword);
     return onlyFor([type], (bytes, _type, at) => {
-      const elements = new Elements(bytes, at);
+      const elements = new ElementCursor(bytes, at);
       let count = 0;
       while (elements.next()) count++;
       return holds(count, wanted);
@@ -40,7 +40,7 @@ function countLimit(
 function hasAll(names: readonly string[]): ValueTest {
   const wanted = new Set(names);
   return (bytes, _type, at) => {
-    const elements = new Elements(bytes, at);
+    const elements = new ElementCursor(bytes, at);
     let found = 0;
     while (found < wanted.size && elements.next()) if (wanted.has(elements.name)) found++;
     return found === wanted.size;
@@ -145,7 +145,7 @@ function uniqueItems(keyword: Keyword): ValueTest | undefined {
   if (!value) return undefined;
   return onlyFor([bsonTypes.array], (bytes, _type, at) => {
     const seen = new Set<string>();
-    const elements = new Elements(bytes, at);
+    const elements = new ElementCursor(bytes, at);
     while (elements.next()) {
       const key = canonicalKey(elements.value);
       if (seen.has(key)) return false;

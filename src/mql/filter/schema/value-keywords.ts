@@ -9,7 +9,7 @@ import {
   isDocument,
   isNumeric,
   typeName,
-  typeNamed,
+  bsonTypeByName,
 } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { compareTest } from "../compare-test.ts";
@@ -35,7 +35,7 @@ const jsonTypes = new Map<string, readonly number[]>([
 
 function bsonTypesNamed(name: string): readonly number[] | undefined {
   if (name === "number") return numberTypes;
-  const type = typeNamed(name);
+  const type = bsonTypeByName(name);
   return type === undefined ? undefined : [type];
 }
 

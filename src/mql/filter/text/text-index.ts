@@ -2,7 +2,7 @@
  * Applies a text index definition to documents: it finds the indexed strings with their weights and
  * languages. A document or subdocument can override the language in a field.
  */
-import { Elements, findElement, readValue } from "../../../bson/read.ts";
+import { ElementCursor, findElement, readValue } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { mqlError } from "../../mql-error.ts";
 import { insensitive, isLanguage, WordRules } from "./words.ts";
@@ -89,7 +89,7 @@ export class TextIndex {
   #visit(bytes: Buffer, at: number, place: Place): void {
     const { field, isArray, texts } = place;
     const language = isArray ? place.language : this.#languageAt(bytes, at, place);
-    const elements = new Elements(bytes, at);
+    const elements = new ElementCursor(bytes, at);
     while (elements.next()) {
       // Array elements have the same path as their array, so their names are ignored.
       if (!isArray && elements.isNamed(this.#languageField)) continue;

@@ -5,7 +5,7 @@
 import { partitionPoint } from "../../../base/partition-point.ts";
 import { compareValues } from "../../../bson/compare.ts";
 import { classOfType } from "../../../bson/ordered-key.ts";
-import { isArray, isDocument, typeName, typeOf } from "../../../bson/types.ts";
+import { isArray, isDocument, typeName, bsonTypeOf } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import type { Expression } from "../../expression/expression.ts";
@@ -129,7 +129,7 @@ function checkAscending(boundaries: BsonArray, at: number, context: StageContext
 }
 
 function classOf(value: BsonValue): number {
-  return classOfType(typeOf(value));
+  return classOfType(bsonTypeOf(value));
 }
 
 function defaultOf(

@@ -3,7 +3,7 @@ import { getOrCreate } from "../../../base/maps.ts";
 import { add } from "../../../bson/arithmetic.ts";
 import type { BsonNumber } from "../../../bson/arithmetic.ts";
 import { compareValues } from "../../../bson/compare.ts";
-import { BsonDate, isArray, isDocument, isNumeric, typeOf } from "../../../bson/types.ts";
+import { BsonDate, isArray, isDocument, isNumeric, bsonTypeOf } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileSort } from "../../compile-sort.ts";
 import type { MqlDocument } from "../../mql-document.ts";
@@ -111,7 +111,7 @@ function boundsOf(given: BsonValue, step: BsonValue, isTime: boolean): Bounds {
   if (isNumeric(lower)) {
     if (isTime) throw mqlError(5733409, "Numeric bounds may not have unit parameter");
     if (!isNumeric(upper)) throw mqlError(5733406, mixed);
-    if (typeOf(lower) !== typeOf(upper) || typeOf(lower) !== typeOf(step)) {
+    if (bsonTypeOf(lower) !== bsonTypeOf(upper) || bsonTypeOf(lower) !== bsonTypeOf(step)) {
       const text = "Upper bound, lower bound, and step must all have the same type";
       throw mqlError(5876900, text);
     }

@@ -6,7 +6,7 @@
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import { toDouble } from "../../../bson/arithmetic.ts";
-import { doubleOf, isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
+import { toBsonDouble, isArray, isDocument, isNumeric, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { compileExpression } from "../../expression/compile-expression.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
@@ -218,7 +218,7 @@ function* withDistances(
       yield undefined;
       continue;
     }
-    const distance = doubleOf(own.distance * multiplier);
+    const distance = toBsonDouble(own.distance * multiplier);
     const place = own.place instanceof Encoded ? yield* readInSteps(own.place.raw) : own.place;
     // The document is decoded first, because adding a large location to BSON would encode it
     // without pausing.

@@ -1,6 +1,6 @@
 /** Implements $unwind, which outputs one document for each element of an array. */
 import { countWork } from "../../../base/work-meter.ts";
-import { Elements } from "../../../bson/read.ts";
+import { ElementCursor } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument, typeName } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { LARGE_BYTES, valuesInSteps } from "../../large-values.ts";
@@ -121,7 +121,7 @@ function unwoundOne(document: MqlDocument, unwinding: Unwinding): Iterable<MqlDo
 
 const EMPTY_ARRAY_BYTES = 5;
 
-function hasElements({ at, end }: Elements): boolean {
+function hasElements({ at, end }: ElementCursor): boolean {
   return end - at > EMPTY_ARRAY_BYTES;
 }
 
@@ -137,9 +137,9 @@ function* unwoundValues(
 }
 
 /** Unwinds a top-level array by copying bytes, without decoding anything. */
-function* unwoundBytes(bytes: Buffer, array: Elements): Iterable<MqlDocument> {
+function* unwoundBytes(bytes: Buffer, array: ElementCursor): Iterable<MqlDocument> {
   const { nameAt, at, end } = array;
-  const elements = new Elements(bytes, at);
+  const elements = new ElementCursor(bytes, at);
   while (elements.next()) {
     const shorter = end - at - (elements.end - elements.at);
     const result = Buffer.allocUnsafe(bytes.length - shorter);

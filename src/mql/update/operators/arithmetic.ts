@@ -8,7 +8,7 @@ import {
   isDocument,
   isNumeric,
   typeName,
-  typeOf,
+  bsonTypeOf,
 } from "../../../bson/types.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeValue } from "../../../bson/write.ts";
@@ -72,7 +72,7 @@ function notNumeric(operator: string, value: BsonValue, { name, id }: Place): Er
 
 function showNumber(value: BsonNumber): string {
   if (value instanceof Decimal128) return `(NumberDecimal)${showValue(value)}`;
-  const type = typeOf(value);
+  const type = bsonTypeOf(value);
   if (type === bsonTypes.double) return `(NumberDouble)${showValue(value)}`;
   return `(${type === bsonTypes.int64 ? "NumberLong" : "NumberInt"})${value as bigint}`;
 }

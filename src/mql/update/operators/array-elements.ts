@@ -1,5 +1,5 @@
 /** Implements $addToSet, $pop, $pull and $pullAll. */
-import { Elements } from "../../../bson/read.ts";
+import { ElementCursor } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import {
   BsonRegex,
@@ -11,7 +11,7 @@ import {
   typeName,
 } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
-import { encodeValue, written } from "../../../bson/write.ts";
+import { encodeValue, buildBsonDocument } from "../../../bson/write.ts";
 import { compileFilter } from "../../filter/compile-filter.ts";
 import { inTest } from "../../filter/in-test.ts";
 import { mqlError } from "../../mql-error.ts";
@@ -40,7 +40,7 @@ export const parseAddToSet: ParseModifier = (argument, _field, { collation }) =>
         throw mqlError("BadValue", message);
       }
       const missing = new Map(values);
-      const elements = new Elements(value.bytes, value.at);
+      const elements = new ElementCursor(value.bytes, value.at);
       while (elements.next()) {
         const isPresent = isWanted(elements.bytes, elements.type, elements.at);
         if (isPresent) missing.delete(groupKey(elements.value, collation));
@@ -157,5 +157,5 @@ function documentTest(filter: BsonDocument, context: QueryContext): ElementTest 
 /** The element is tested as the field "" of a document. */
 function valueTest(condition: BsonValue, context: QueryContext): ElementTest {
   const compiled = compileFilter(new Map([["", condition]]), context);
-  return (element) => compiled.matches(written((writer) => writer.rawField("", element)));
+  return (element) => compiled.matches(buildBsonDocument((writer) => writer.rawField("", element)));
 }

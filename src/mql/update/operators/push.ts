@@ -1,6 +1,6 @@
 /** Implements $push, which inserts elements into an array, then sorts it, and then slices it. */
 import { compareValues } from "../../../bson/compare.ts";
-import type { CompareText } from "../../../bson/compare.ts";
+import type { StringComparator } from "../../../bson/compare.ts";
 import { findElement, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import {
@@ -81,7 +81,7 @@ function pushed(before: readonly RawValue[], { values, position, sort, slice }: 
 
 const clauses = new Set(["$each", "$slice", "$sort", "$position"]);
 
-function parseClauses(argument: BsonDocument, compareText: CompareText | undefined): Push {
+function parseClauses(argument: BsonDocument, compareText: StringComparator | undefined): Push {
   for (const name of argument.keys()) {
     if (!clauses.has(name)) throw mqlError("BadValue", `Unrecognized clause in $push: ${name}`);
   }
@@ -125,7 +125,7 @@ interface SortPart {
 
 function parseSort(
   sort: BsonValue,
-  compareText: CompareText | undefined,
+  compareText: StringComparator | undefined,
 ): (values: readonly RawValue[]) => RawValue[] {
   const parts = isDocument(sort) ? parseSortFields(sort) : [{ path: [], sign: parseSign(sort) }];
   return (values) => {

@@ -8,7 +8,7 @@
  */
 import { Metadata, status } from "@grpc/grpc-js";
 import type { ServerInterceptor } from "@grpc/grpc-js";
-import { nextTurn } from "../../../ports/machine-time.ts";
+import { onNextTick } from "../../../ports/machine-time.ts";
 import { processTokenHeader } from "../messages/direct-calls.ts";
 import { toGrpcStatus } from "../messages/grpc-status.ts";
 import type { LongLivedCalls } from "../services/live-calls.ts";
@@ -107,7 +107,7 @@ class Exchange implements ParentExchange {
       this.#end({ code: status.OK, details: "OK" });
     } else if (this.#isPaused && !this.#isFull) {
       this.#isPaused = false;
-      nextTurn(() => this.#read());
+      onNextTick(() => this.#read());
     }
   }
 
@@ -129,7 +129,7 @@ class Exchange implements ParentExchange {
       if (next.kind === envelopeKinds.open) this.#open(next);
       else this.#calls.get(next.call)?.receive(next);
     }
-    return nextTurn(() => this.#read());
+    return onNextTick(() => this.#read());
   }
 
   #open({ call: id, bytes, metadata: lines }: Envelope): void {

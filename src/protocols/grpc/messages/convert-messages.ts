@@ -3,7 +3,7 @@
  * client. Where the API has an optional field, zero or empty on the wire means "not set".
  */
 import { CronosError } from "../../../base/errors.ts";
-import { textOfNumber, textsOfNumbers } from "../../../base/number-text.ts";
+import { stringifyIfNumber, stringifyNumberValues } from "../../../base/number-text.ts";
 import type {
   ChangedEvents,
   DeadLetter,
@@ -227,8 +227,8 @@ export function createScheduleRequest(input: ScheduleInput): CreateScheduleReque
     name: input.name,
     cron: input.cron,
     time_zone: input.timeZone ?? "",
-    payload: Buffer.from(textOfNumber(input.payload)),
-    meta: textsOfNumbers(input.meta ?? {}),
+    payload: Buffer.from(stringifyIfNumber(input.payload)),
+    meta: stringifyNumberValues(input.meta ?? {}),
     start_ts: input.startAt ?? 0,
     end_ts: input.endAt ?? 0,
     jitter_ms: input.jitterMs ?? 0,

@@ -11,9 +11,9 @@
  * uses the last value of a field, so these three override any values that the publisher set. For
  * that reason they are written even when they are 0.
  */
-import { allocate } from "../../../base/allocate.ts";
+import { allocateBuffer } from "../../../base/allocate.ts";
 import {
-  bytesField,
+  encodeBytesField,
   varintSize,
   wireBytes,
   wireVarint,
@@ -41,10 +41,13 @@ export interface Revocation {
 /** Encodes a Delivery message into a buffer of exactly its size. */
 export function encodeDelivery(delivery: EncodedDelivery | Revocation): Buffer {
   if ("revoked" in delivery) {
-    return Buffer.concat([bytesField(2, delivery.deliveryId), bytesField(6, delivery.revoked)]);
+    return Buffer.concat([
+      encodeBytesField(2, delivery.deliveryId),
+      encodeBytesField(6, delivery.revoked),
+    ]);
   }
   const { deliveryId, attempt, ackTimeoutMs, events } = delivery;
-  const out = allocate(deliverySize(delivery));
+  const out = allocateBuffer(deliverySize(delivery));
   const idBytes = Buffer.byteLength(deliveryId);
   out[0] = deliveryIdTag;
   let at = writeVarint(out, 1, idBytes);
@@ -70,7 +73,7 @@ export function encodeDelivery(delivery: EncodedDelivery | Revocation): Buffer {
  * Encodes a private subscription's resume position, which is appended to a delivery or sent alone.
  */
 export function encodeResumeId(id: string): Buffer {
-  return bytesField(7, id);
+  return encodeBytesField(7, id);
 }
 
 /** The number of bytes that encodeDelivery returns. */

@@ -4,7 +4,7 @@
  * proto/cronos_db.proto. Zeros and empty strings are omitted, as in proto3.
  */
 import type { CronosError } from "../../../base/errors.ts";
-import { ProtobufWriter, bytesField, varintField } from "../../../base/protobuf.ts";
+import { ProtobufWriter, encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
 import type { EncodedBatchReceipt } from "../../../engine/events/encoded-events.ts";
 import type { BatchReceipt, PublishReceipt } from "../../../engine/events/events-api.ts";
 
@@ -12,8 +12,8 @@ import type { BatchReceipt, PublishReceipt } from "../../../engine/events/events
 const numbersBytesMax = 9 * 11;
 
 const duplicateFields = Buffer.concat([
-  bytesField(2, "duplicate message_id"),
-  bytesField(6, "ALREADY_EXISTS"),
+  encodeBytesField(2, "duplicate message_id"),
+  encodeBytesField(6, "ALREADY_EXISTS"),
 ]);
 
 /** Encodes the response for a valid event, which was either stored or rejected as a duplicate. */
@@ -25,12 +25,12 @@ export function encodePublishResponse(receipt: PublishReceipt): Buffer {
   writer.number(4, receipt.partition);
   writer.number(5, receipt.at);
   if (receipt.replaced === undefined) return writer.message();
-  return Buffer.concat([writer.message(), bytesField(7, receipt.replaced)]);
+  return Buffer.concat([writer.message(), encodeBytesField(7, receipt.replaced)]);
 }
 
 /** Encodes the response for an invalid event. */
 export function encodePublishFailure(error: Pick<CronosError, "code" | "message">): Buffer {
-  return Buffer.concat([bytesField(2, error.message), bytesField(6, error.code)]);
+  return Buffer.concat([encodeBytesField(2, error.message), encodeBytesField(6, error.code)]);
 }
 
 /** Encodes a PublishEachResponse from a batch's per-event receipts and errors. */
@@ -55,31 +55,35 @@ export function encodeBatchResponse(receipt: BatchReceipt, requestId = 0): Buffe
   writer.number(11, receipt.replaced ?? 0);
   if (first === undefined) return writer.message();
   const errors = receipt.errors.map(({ index, message, code }) => {
-    const fields = [varintField(1, index), bytesField(2, message), bytesField(3, code)];
-    return bytesField(8, Buffer.concat(fields));
+    const fields = [
+      encodeVarintField(1, index),
+      encodeBytesField(2, message),
+      encodeBytesField(3, code),
+    ];
+    return encodeBytesField(8, Buffer.concat(fields));
   });
   return Buffer.concat([
-    bytesField(2, first.message),
+    encodeBytesField(2, first.message),
     writer.message(),
     ...errors,
-    bytesField(9, first.code),
+    encodeBytesField(9, first.code),
   ]);
 }
 
 /** Wraps encoded receipts in a PublishStreamResponse or PublishEachResponse. */
 export function encodeReceipts(receipts: readonly Buffer[]): Buffer {
-  return Buffer.concat(receipts.map((receipt) => bytesField(1, receipt)));
+  return Buffer.concat(receipts.map((receipt) => encodeBytesField(1, receipt)));
 }
 
 /** Encodes the response to a batch that was rejected as a whole. */
 export function encodeBatchFailure(error: CronosError, requestId = 0): Buffer {
   return Buffer.concat([
-    bytesField(2, error.message),
-    varintField(6, -1),
-    varintField(7, -1),
-    bytesField(9, error.code),
-    ...(requestId === 0 ? [] : [varintField(10, requestId)]),
-    ...(error.retryAfterMs === undefined ? [] : [varintField(12, error.retryAfterMs)]),
+    encodeBytesField(2, error.message),
+    encodeVarintField(6, -1),
+    encodeVarintField(7, -1),
+    encodeBytesField(9, error.code),
+    ...(requestId === 0 ? [] : [encodeVarintField(10, requestId)]),
+    ...(error.retryAfterMs === undefined ? [] : [encodeVarintField(12, error.retryAfterMs)]),
   ]);
 }
 
@@ -101,7 +105,7 @@ export function encodeExtendResponse(leaseMs: number): Buffer {
 
 /** Encodes the response to an acknowledgement that names an unknown delivery or was not stored. */
 export function encodeAckFailure(error: CronosError): Buffer {
-  const fields = [bytesField(2, error.message), bytesField(4, error.code)];
+  const fields = [encodeBytesField(2, error.message), encodeBytesField(4, error.code)];
   const isNotStored = error.code === "NOT_FOUND" && error.details["isSettled"] !== true;
-  return Buffer.concat(isNotStored ? [...fields, varintField(6, 1)] : fields);
+  return Buffer.concat(isNotStored ? [...fields, encodeVarintField(6, 1)] : fields);
 }

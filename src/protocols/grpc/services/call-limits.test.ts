@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Metadata } from "@grpc/grpc-js";
 import { limitedEngine } from "../../../../test/support/limited-engine.ts";
-import { bytesField } from "../../../base/protobuf.ts";
+import { encodeBytesField } from "../../../base/protobuf.ts";
 import { admitRequest, CallLimits } from "./call-limits.ts";
 
 test("CallLimits counts each request once, and the connection until the call ends", async (t) => {
@@ -27,7 +27,11 @@ test("CallLimits counts each request once, and the connection until the call end
   const metadata = new Metadata();
   const stream = open("PublishStream", metadata);
   // The request has two events, a flag and a truncated field.
-  const batch = Buffer.concat([bytesField(1, "a"), bytesField(1, "b"), Buffer.of(16, 1, 10, 9)]);
+  const batch = Buffer.concat([
+    encodeBytesField(1, "a"),
+    encodeBytesField(1, "b"),
+    Buffer.of(16, 1, 10, 9),
+  ]);
   stream.received(batch);
   admitRequest(metadata, batch);
   subscription.end();

@@ -36,7 +36,7 @@ import type {
   OperationTable,
 } from "../../../engine/operations/operation.ts";
 import { keyTypeNames } from "../../../models/keys/key-types.ts";
-import { selectedFrom } from "../../../models/zmap/scan.ts";
+import { scanRangeForSelector } from "../../../models/zmap/scan.ts";
 import { DataArguments } from "../messages/data-arguments.ts";
 import type { DataValue } from "../messages/data-values.ts";
 import { checkedBsonArguments } from "./bucket-operations.ts";
@@ -202,7 +202,7 @@ async function selectedKey(caller: DataCallContext, args: OperationArguments): P
   if (access === undefined || access.isUnrestricted) return api.key(bytes, selector);
   const key = keyFromBytes(bytesOf(bytes));
   const within = access.readableAround(key);
-  const { begin, end, reverse } = selectedFrom({ key, selector, within });
+  const { begin, end, reverse } = scanRangeForSelector({ key, selector, within });
   const [found] = await api.range({
     ...(begin === undefined ? {} : { begin: keyToBytes(begin) }),
     ...(end === undefined ? {} : { end: keyToBytes(end) }),

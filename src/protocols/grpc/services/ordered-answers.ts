@@ -10,8 +10,8 @@
  */
 import { status } from "@grpc/grpc-js";
 import type { ServerDuplexStream } from "@grpc/grpc-js";
-import { nextTurn } from "../../../ports/machine-time.ts";
-import { inThisTrace } from "../../../ports/tracing.ts";
+import { onNextTick } from "../../../ports/machine-time.ts";
+import { bindToCurrentTrace } from "../../../ports/tracing.ts";
 import { failCall } from "./live-calls.ts";
 import type { CallFailure, LongLivedCalls } from "./live-calls.ts";
 
@@ -40,7 +40,7 @@ export function respondInOrder(
   const answers = new OrderedResponses(call, options);
   call.on(
     "data",
-    inThisTrace((request: Buffer) => answers.serve(request)),
+    bindToCurrentTrace((request: Buffer) => answers.serve(request)),
   );
   call.on("end", () => answers.end());
   const forget = options.live.add((reason) => {
@@ -100,7 +100,7 @@ class OrderedResponses {
     if (this.#willWrite || this.#oldest?.answer === undefined) return;
     // Write in the next tick, because a group commit completes many more requests in this tick.
     this.#willWrite = true;
-    nextTurn(() => this.#write());
+    onNextTick(() => this.#write());
   }
 
   #write(): void {

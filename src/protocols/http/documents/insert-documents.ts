@@ -6,8 +6,8 @@ import { isUtf8 } from "node:buffer";
 import type { Readable } from "node:stream";
 import { toCronosError } from "../../../base/errors.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
-import { partlyApplied } from "../../../base/outcome.ts";
-import { plainBytes, plainText } from "../../../base/plain-text.ts";
+import { partlyAppliedError } from "../../../base/outcome.ts";
+import { normalizeToUtf8, decodeUserText } from "../../../base/plain-text.ts";
 import { parseExtendedDocument } from "../../../bson/extended-json.ts";
 import type { BsonValue } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
@@ -43,7 +43,7 @@ export async function insertOne(
   bucket: string,
   body: Buffer,
 ): Promise<BsonValue> {
-  const documents = [encodeDocument(parseExtendedDocument(plainText(body, "Body"), inBody))];
+  const documents = [encodeDocument(parseExtendedDocument(decodeUserText(body, "Body"), inBody))];
   const request = { bucket, documents, isAtomic: true };
   const { ids } = await place.written(() => place.documents.insert(place.context, request));
   return ids[0] ?? null;
@@ -61,7 +61,7 @@ export async function insertArray(
   bucket: string,
   body: Buffer,
 ): Promise<(InsertedDocuments & { readonly ids: readonly BsonValue[] }) | undefined> {
-  if (!isUtf8(body)) plainText(body, "Body");
+  if (!isUtf8(body)) decodeUserText(body, "Body");
   const items = findArrayItems(body);
   if (items === undefined) return undefined;
   const inserting = new BatchInserter(place, bucket);
@@ -110,10 +110,10 @@ export async function insertLines(
   for await (const given of readLines(body)) {
     const waitMs = count(given.length + 1);
     if (waitMs > 0) await sleep(place.clock, waitMs);
-    const bytes = ++line === 1 ? plainBytes(given) : given;
+    const bytes = ++line === 1 ? normalizeToUtf8(given) : given;
     let document: Buffer;
     try {
-      const text = plainText(bytes, `Line ${line}`);
+      const text = decodeUserText(bytes, `Line ${line}`);
       if (text.trim() === "") continue;
       document = encodeDocument(parseExtendedDocument(text, { what: `Line ${line}`, line }));
     } catch (error) {
@@ -174,7 +174,7 @@ class BatchInserter {
   }
 
   readonly #fail = (error: unknown): never => {
-    throw this.#inserted > 0 ? partlyApplied(error) : error;
+    throw this.#inserted > 0 ? partlyAppliedError(error) : error;
   };
 
   async #insert(): Promise<void> {

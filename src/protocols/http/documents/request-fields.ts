@@ -3,8 +3,8 @@
  * the body. Values are extended JSON. Errors name the field: "Invalid body.limit -1: expected …".
  */
 import type { CronosError } from "../../../base/errors.ts";
-import { invalid, oneOfNames } from "../../../base/invalid-argument.ts";
-import { plainText } from "../../../base/plain-text.ts";
+import { invalidField, describeValidNames } from "../../../base/invalid-argument.ts";
+import { decodeUserText } from "../../../base/plain-text.ts";
 import {
   parseExtendedDocument,
   parseExtendedJson,
@@ -53,10 +53,11 @@ export class RequestFields {
   /** Parses a body, and rejects fields that are not in `known`. An empty body has no fields. */
   static ofBody(body: Buffer, known: readonly string[]): RequestFields {
     if (body.length === 0) return new RequestFields("body", new Map());
-    const text = plainText(body, "Body");
+    const text = decodeUserText(body, "Body");
     const fields = parseExtendedDocument(text, { what: "Body", isQuery: true });
     for (const name of fields.keys()) {
-      if (!known.includes(name)) throw invalid(`body.${name}`, undefined, oneOfNames(name, known));
+      if (!known.includes(name))
+        throw invalidField(`body.${name}`, undefined, describeValidNames(name, known));
     }
     return new RequestFields("body", fields);
   }
@@ -107,11 +108,11 @@ export class RequestFields {
   /** Returns `value`, or throws INVALID_ARGUMENT if the required field is missing. */
   needed<T>(name: string, value: T | undefined): T {
     if (value !== undefined) return value;
-    throw invalid(`${this.#location}.${name}`, undefined, "a value, it is required");
+    throw invalidField(`${this.#location}.${name}`, undefined, "a value, it is required");
   }
 
   #refusal(name: string, expected: string): CronosError {
-    return invalid(`${this.#location}.${name}`, toDisplayValue(this.value(name)), expected);
+    return invalidField(`${this.#location}.${name}`, toDisplayValue(this.value(name)), expected);
   }
 }
 

@@ -3,7 +3,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { isCronosError } from "../../../base/errors.ts";
-import { bytesField, varintField } from "../../../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../../../base/protobuf.ts";
 import { scanLine } from "../../../models/series/lines/line-scan.ts";
 import type { LineGenerator } from "./convert-lines.ts";
 import { DroppedSampleCounter } from "./drop-tally.ts";
@@ -29,13 +29,13 @@ const { message } = fc.letrec<{ message: Buffer; part: Buffer }>((tie) => ({
   message: fc.array(tie("part"), { maxLength: 4 }).map((parts) => Buffer.concat(parts)),
   part: fc.oneof(
     { maxDepth: 3 },
-    fc.tuple(field, fc.integer()).map(([number, value]) => varintField(number, value)),
+    fc.tuple(field, fc.integer()).map(([number, value]) => encodeVarintField(number, value)),
     fc.tuple(field, fc.uint8Array({ minLength: 8, maxLength: 8 })).map(([number, bytes]) => {
       return Buffer.of((number << 3) | 1, ...bytes);
     }),
     fc
       .tuple(field, fc.oneof(fc.string(), fc.uint8Array(), tie("message")))
-      .map(([number, bytes]) => bytesField(number, bytes)),
+      .map(([number, bytes]) => encodeBytesField(number, bytes)),
   ),
 }));
 
@@ -43,15 +43,21 @@ test("any protobuf becomes valid lines or is refused", () => {
   fc.assert(
     fc.property(message, fc.constantFrom(5, 7, 9, 10, 11), (bytes, kind) => {
       const point = Buffer.concat([Buffer.from("190100000000000000", "hex"), bytes]);
-      const metric = Buffer.concat([bytesField(1, "m"), bytesField(kind, bytesField(1, point))]);
-      for (const body of [bytes, bytesField(1, bytesField(2, bytesField(2, metric)))]) {
+      const metric = Buffer.concat([
+        encodeBytesField(1, "m"),
+        encodeBytesField(kind, encodeBytesField(1, point)),
+      ]);
+      for (const body of [
+        bytes,
+        encodeBytesField(1, encodeBytesField(2, encodeBytesField(2, metric))),
+      ]) {
         checkLines(new OtlpLineConverter(protobufEncoding, new DroppedSampleCounter()).of(body));
       }
-      const series = Buffer.concat([bytes, bytesField(2, "")]);
-      checkLines(samplesToLineProtocol(bytesField(1, series), 1, new DroppedSampleCounter()));
+      const series = Buffer.concat([bytes, encodeBytesField(2, "")]);
+      checkLines(samplesToLineProtocol(encodeBytesField(1, series), 1, new DroppedSampleCounter()));
       checkLines(
         samplesToLineProtocol(
-          Buffer.concat([bytes, bytesField(5, series)]),
+          Buffer.concat([bytes, encodeBytesField(5, series)]),
           2,
           new DroppedSampleCounter(),
         ),

@@ -9,8 +9,8 @@
  */
 import { isUtf8 } from "node:buffer";
 import { CronosError } from "../../../base/errors.ts";
-import { plainJson } from "../../../base/plain-json.ts";
-import { plainBytes } from "../../../base/plain-text.ts";
+import { parseJsonBytes } from "../../../base/plain-json.ts";
+import { normalizeToUtf8 } from "../../../base/plain-text.ts";
 import {
   checkedName,
   fieldKey,
@@ -51,9 +51,9 @@ export function legacyTimeUnit(precision: string): bigint {
  */
 export function* jsonToLineProtocol(body: Buffer, precision: string): LineGenerator {
   const unit = legacyTimeUnit(precision);
-  const bytes = plainBytes(body);
-  // plainJson() also rejects a body that is not UTF-8, before it parses anything.
-  if (bytes.length <= SMALL_BYTES || !isUtf8(bytes)) plainJson(bytes, "Body");
+  const bytes = normalizeToUtf8(body);
+  // parseJsonBytes() also rejects a body that is not UTF-8, before it parses anything.
+  if (bytes.length <= SMALL_BYTES || !isUtf8(bytes)) parseJsonBytes(bytes, "Body");
   let place = 0;
   for (const series of jsonItems(bytes, "Body")) {
     if (series === undefined) yield;

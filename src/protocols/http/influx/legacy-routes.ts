@@ -3,8 +3,8 @@
  * to InfluxQL 1.x. Errors are plain text. The 0.8 write route is in write-routes.ts.
  */
 import { Readable } from "node:stream";
-import { orUndefined } from "../../../base/or-undefined.ts";
-import { plainJson } from "../../../base/plain-json.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
+import { parseJsonBytes } from "../../../base/plain-json.ts";
 import { isError } from "../../../base/any-realm.ts";
 import type { QueryEvent } from "../../../engine/series/results/query-result.ts";
 import type { Statement } from "../../../influxql/ast.ts";
@@ -105,7 +105,7 @@ function plain(status: number, text: string): InfluxResponse {
 
 function nameIn(body: Buffer): string | undefined {
   if (body.length > NAME_BODY_BYTES_MAX) return undefined;
-  const content = orUndefined(() => plainJson(body, "Body"));
+  const content = tryOrUndefined(() => parseJsonBytes(body, "Body"));
   const isNamed = typeof content === "object" && content !== null && "name" in content;
   return isNamed && typeof content.name === "string" ? content.name : undefined;
 }

@@ -3,7 +3,7 @@
  * query may be a file named q.
  */
 import { isError } from "../../../base/any-realm.ts";
-import { plainBytes } from "../../../base/plain-text.ts";
+import { normalizeToUtf8 } from "../../../base/plain-text.ts";
 import type { QueryParameters } from "../../../influxql/bind-parameters.ts";
 import type { InfluxRequest } from "./influx-route.ts";
 
@@ -53,7 +53,7 @@ function multipartFields(body: Buffer, boundary: string): Map<string, string> {
     const [, name] = /;\s*name="([^"]*)"/i.exec(part.slice(0, headEnd)) ?? [];
     if (name === undefined || fields.has(name)) continue;
     const content = part.slice(headEnd + 4).replace(/\r\n$/, "");
-    fields.set(name, plainBytes(Buffer.from(content, "latin1")).toString("utf8"));
+    fields.set(name, normalizeToUtf8(Buffer.from(content, "latin1")).toString("utf8"));
   }
   return fields;
 }

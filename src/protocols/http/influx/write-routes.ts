@@ -4,7 +4,7 @@
  */
 import { promisify } from "node:util";
 import { gunzip } from "node:zlib";
-import { systemCode } from "../../../base/any-realm.ts";
+import { systemErrorCode } from "../../../base/any-realm.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { productVersion } from "../../../base/product-version.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "./influx-route.ts";
@@ -146,7 +146,7 @@ export async function decompressBody({
   try {
     return await unpack(body, { maxOutputLength: LINE_PROTOCOL_BYTES_MAX });
   } catch (error) {
-    const code = systemCode(error);
+    const code = systemErrorCode(error);
     if (code === "ERR_BUFFER_TOO_LARGE") return influxError(413, "Request Entity Too Large");
     return influxError(400, code === "Z_BUF_ERROR" ? "unexpected EOF" : "gzip: invalid header");
   }

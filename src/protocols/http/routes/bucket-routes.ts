@@ -1,6 +1,6 @@
 /** The routes that manage buckets and their indexes. */
 import { CronosError } from "../../../base/errors.ts";
-import { invalid } from "../../../base/invalid-argument.ts";
+import { invalidField } from "../../../base/invalid-argument.ts";
 import { areEqual } from "../../../bson/compare.ts";
 import { printExtendedValue } from "../../../bson/extended-json.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
@@ -148,7 +148,7 @@ const configureBucket = route({
       const known = before.options.collation;
       if (collation !== undefined && !(known !== undefined && areEqual(collation, known))) {
         const expected = "the one that the bucket was created with";
-        throw invalid("body.collation", plain(collation), expected);
+        throw invalidField("body.collation", plain(collation), expected);
       }
       documents.changeBucket(context, bucket, others);
     }
@@ -172,7 +172,7 @@ function enumField<T extends string>(
   const text = fields.text(name);
   const found = known.find((each) => each === text);
   if (text === undefined || found !== undefined) return found;
-  throw invalid(`body.${name}`, text, `one of ${known.join(", ")}`);
+  throw invalidField(`body.${name}`, text, `one of ${known.join(", ")}`);
 }
 
 const dropBucket = route({
@@ -281,7 +281,7 @@ const dropIndex = route({
   async handle({ params: { bucket, name } }, backend) {
     const place = documentsOf(backend);
     // The engine would treat "*" as a request to drop all indexes.
-    if (name === "*") throw invalid("path.name", name, "the name of one index");
+    if (name === "*") throw invalidField("path.name", name, "the name of one index");
     await place.settled(place.documents.dropIndexes(place.context, bucket, name));
     return ok({ deleted: true });
   },

@@ -1,8 +1,8 @@
 /** The routes that insert documents, and that read, change or delete one document by its _id. */
 import { Readable } from "node:stream";
 import { CronosError } from "../../../base/errors.ts";
-import { invalid } from "../../../base/invalid-argument.ts";
-import { plainText } from "../../../base/plain-text.ts";
+import { invalidField } from "../../../base/invalid-argument.ts";
+import { decodeUserText } from "../../../base/plain-text.ts";
 import { parseExtendedDocument, printExtendedJson } from "../../../bson/extended-json.ts";
 import { readDocument } from "../../../bson/read.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -174,7 +174,7 @@ const replaceDocument = route({
     const { bucket } = params;
     const update = bodyOf(body);
     if (isOperators(update)) {
-      throw invalid("body", undefined, "a whole document; PATCH takes update operators");
+      throw invalidField("body", undefined, "a whole document; PATCH takes update operators");
     }
     const filter = await idFilter(place, params);
     const request = { bucket, filter, update, isMulti: false, isUpsert: true };
@@ -185,7 +185,7 @@ const replaceDocument = route({
 });
 
 function bodyOf(body: Buffer): BsonDocument {
-  return parseExtendedDocument(plainText(body, "Body"), { what: "Body", isQuery: true });
+  return parseExtendedDocument(decodeUserText(body, "Body"), { what: "Body", isQuery: true });
 }
 
 function isOperators(update: BsonDocument): boolean {

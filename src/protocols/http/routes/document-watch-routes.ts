@@ -1,5 +1,5 @@
 /** The route that streams the changes of a bucket's documents. */
-import { invalid } from "../../../base/invalid-argument.ts";
+import { invalidField } from "../../../base/invalid-argument.ts";
 import { documentOperations } from "../../../engine/operations/document-operations.ts";
 import { streamChanges } from "../documents/change-stream.ts";
 import { bucketParams, formatFields, jsonStyleOf } from "../documents/document-schemas.ts";
@@ -46,7 +46,7 @@ const watchDocuments = route({
     const { format, after = lastEventId === "" ? undefined : lastEventId } = query;
     const isNdjson =
       format === undefined ? accept.includes(ndjsonContentType) : format === "ndjson";
-    if (format === "json") throw invalid("query.format", format, "ndjson, or none for SSE");
+    if (format === "json") throw invalidField("query.format", format, "ndjson, or none for SSE");
     const feed = place.documents.watch(place.context, { bucket, after });
     try {
       // The resume token is valid only after the registration of the watch is durable.

@@ -1,6 +1,6 @@
 /** The routes for operators: health, metrics, statistics, the cluster, retention and backups. */
 import { CronosError } from "../../../base/errors.ts";
-import { invalid } from "../../../base/invalid-argument.ts";
+import { invalidField } from "../../../base/invalid-argument.ts";
 import type { RetentionOptions } from "../../../engine/events/retention-api.ts";
 import type { EngineStats } from "../../../engine/common/metrics.ts";
 import { eventOperations } from "../../../engine/operations/event-operations.ts";
@@ -346,10 +346,14 @@ const getBackup = route({
       throw new CronosError("NOT_FOUND", "The database is not stored on disk");
     }
     if ((index === undefined) !== (chain === undefined)) {
-      throw invalid("query.checksum", chain, "a checksum with since, and none without");
+      throw invalidField("query.checksum", chain, "a checksum with since, and none without");
     }
     if (shards !== undefined && (index === undefined || !shardEnds.test(shards))) {
-      throw invalid("query.shards", shards, "shard:record:checksum with commas between, and since");
+      throw invalidField(
+        "query.shards",
+        shards,
+        "shard:record:checksum with commas between, and since",
+      );
     }
     const further = (shards?.split(",") ?? []).map((each) => {
       const [shard = 0, last = 0, checksum = 0] = each.split(":").map(Number);

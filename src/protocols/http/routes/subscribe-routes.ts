@@ -3,7 +3,7 @@
  * id.
  */
 import { isCronosError, toCronosError } from "../../../base/errors.ts";
-import { invalid } from "../../../base/invalid-argument.ts";
+import { invalidField } from "../../../base/invalid-argument.ts";
 import { DELAY_MS_MAX } from "../../../engine/events/check-delay.ts";
 import type { EncodedSubscribeOptions } from "../../../engine/events/encoded-events.ts";
 import { resumeIdField } from "../../../engine/events/sent-position.ts";
@@ -118,7 +118,7 @@ async function open(
   } catch (thrown) {
     if (!isCronosError(thrown) || thrown.details["field"] !== resumeIdField) throw thrown;
     const expected = `the id of a message from topic ${options.topic}, subscribed without a group`;
-    throw invalid("header Last-Event-ID", options.resumeId, expected);
+    throw invalidField("header Last-Event-ID", options.resumeId, expected);
   }
 }
 

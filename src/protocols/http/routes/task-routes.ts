@@ -19,7 +19,7 @@ import { jsonResponse, ok, route, routeGroup } from "../route.ts";
 import type { Route } from "../route.ts";
 import { array, boolean, integer, number, object, oneOf, optional, string } from "../schema.ts";
 import { groupName } from "./group-routes.ts";
-import { invalid } from "../../../base/invalid-argument.ts";
+import { invalidField } from "../../../base/invalid-argument.ts";
 
 const params = object({ id: string({ description: "Number of the task", maxLength: 10 }) });
 
@@ -147,7 +147,7 @@ export const taskRoutes = [...routesNamed("Task"), ...routesNamed("Job").map(asF
 
 function numberOf(id: string): number {
   if (/^\d+$/.test(id)) return Number(id);
-  throw invalid("path.id", id, "the number of a task");
+  throw invalidField("path.id", id, "the number of a task");
 }
 
 function taskJson(task: BulkTask): object {

@@ -8,7 +8,7 @@ import type { BsonDocument } from "../../../bson/types.ts";
 import { encodeDocument } from "../../../bson/write.ts";
 import { compileFilter } from "../../../mql/filter/compile-filter.ts";
 import { isTrue } from "../../../mql/filter/parse-conditions.ts";
-import { within } from "../../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import type { Client } from "../../clients.ts";
 import { serverOperation } from "../access.ts";
 import { MongoClient } from "../client.ts";
@@ -45,7 +45,7 @@ export async function operationsInProgress(
   const own = localOperations(server, { withIdle, user }, call);
   const asked = relayLink?.others.map(async (other) => {
     const answer = relayLink.service.call(other, "operations", withIdle, user).catch(() => []);
-    return (await within(clock, ANSWER_MS_MAX, answer)) ?? [];
+    return (await awaitWithTimeout(clock, ANSWER_MS_MAX, answer)) ?? [];
   });
   return [...own, ...(await Promise.all(asked ?? [])).flat().map((each) => readDocument(each))];
 }

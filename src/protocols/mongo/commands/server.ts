@@ -5,7 +5,7 @@ import { arch, cpus, hostname, platform, release, totalmem } from "node:os";
 import { BsonDate, documentOf, Double, isDocument } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import { mqlError } from "../../../mql/mql-error.ts";
-import { within } from "../../../ports/sleep.ts";
+import { awaitWithTimeout } from "../../../ports/sleep.ts";
 import { sumStatistics } from "../../../sharding/documents/divided-reads.ts";
 import { serverOperation } from "../access.ts";
 import type { CommandCall, CommandDefinitions } from "../command.ts";
@@ -40,7 +40,7 @@ async function serverStatus({ client }: CommandCall): Promise<BsonDocument> {
   const { clock, sessions, startedAt, relayLink } = server;
   const uptime = Math.max(0, clock.now() - startedAt);
   const asked = relayLink?.others.map((other) => {
-    return within(
+    return awaitWithTimeout(
       clock,
       ANSWER_MS_MAX,
       relayLink.service.call(other, "status").catch(() => {}),

@@ -4,7 +4,7 @@
  */
 import { bsonTypes, Double } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue, Timestamp } from "../../../bson/types.ts";
-import { written } from "../../../bson/write.ts";
+import { buildBsonDocument } from "../../../bson/write.ts";
 import type { BsonWriter } from "../../../bson/write.ts";
 
 export type CommandReply = BsonDocument | ((writer: BsonWriter) => void);
@@ -14,7 +14,7 @@ export const okFalse = new Double(0);
 
 /** Encodes a reply as BSON, adding `ok` and the already encoded elements in `more`. */
 export function encodeReply(answer: CommandReply, more?: Buffer): Buffer {
-  return written((writer) => {
+  return buildBsonDocument((writer) => {
     if (typeof answer === "function") {
       answer(writer);
     } else {

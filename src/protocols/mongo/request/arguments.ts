@@ -2,7 +2,7 @@
  * Gives access to the arguments of a command. They are decoded on demand, and documents to be
  * stored are passed on as raw bytes.
  */
-import { Elements, readValue } from "../../../bson/read.ts";
+import { ElementCursor, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes, nameOfType } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -54,7 +54,7 @@ export class CommandArguments extends FieldReader {
     database,
   }: Pick<RequestMessage, "body" | "sequences" | "database">) {
     const fields = new Map<string, RawValue>();
-    const elements = new Elements(body);
+    const elements = new ElementCursor(body);
     while (elements.next()) fields.set(elements.name, elements.keep());
     const [name = ""] = fields.keys();
     let large: Map<string, BsonValue> | undefined;
@@ -124,7 +124,7 @@ export class CommandArguments extends FieldReader {
     if (field === undefined) return this.missing(name);
     if (field.type !== bsonTypes.array) throw this.#wrongType(name, field.type, "array");
     const documents: Buffer[] = [];
-    const elements = new Elements(field.bytes, field.at);
+    const elements = new ElementCursor(field.bytes, field.at);
     while (elements.next()) {
       const { type, bytes, at, end } = elements;
       if (type !== bsonTypes.document) {

@@ -1,5 +1,5 @@
 /** Reads the fields of an encoded document, decoding each on demand. */
-import { Elements, readValue } from "../../../bson/read.ts";
+import { ElementCursor, readValue } from "../../../bson/read.ts";
 import type { RawValue } from "../../../bson/read.ts";
 import { bsonTypes } from "../../../bson/types.ts";
 import { FieldReader } from "./fields.ts";
@@ -9,7 +9,7 @@ export class RawFieldReader extends FieldReader {
 
   constructor(owner: string, document: Buffer) {
     const fields = new Map<string, RawValue>();
-    const elements = new Elements(document);
+    const elements = new ElementCursor(document);
     while (elements.next()) fields.set(elements.name, elements.keep());
     super(owner, (name) => {
       const found = fields.get(name);

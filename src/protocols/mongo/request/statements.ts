@@ -1,5 +1,5 @@
 /** Runs the statements of a write command in sequence, and collects their errors for the reply. */
-import { partlyApplied } from "../../../base/outcome.ts";
+import { partlyAppliedError } from "../../../base/outcome.ts";
 import type { BsonDocument } from "../../../bson/types.ts";
 import type { MaybePromise } from "../../../engine/documents/documents-api.ts";
 import { mongoCodes, mqlError } from "../../../mql/mql-error.ts";
@@ -26,7 +26,7 @@ export function statementError(index: number, error: unknown): BsonDocument {
   const code = toMongoCode(error);
   // Drivers send any command again after this code, which would repeat the earlier statements.
   const invitesRetry = code === mongoCodes.IngressRequestRateLimitExceeded;
-  if (fatal.has(code)) throw invitesRetry && index > 0 ? partlyApplied(error) : error;
+  if (fatal.has(code)) throw invitesRetry && index > 0 ? partlyAppliedError(error) : error;
   return writeError(index, error);
 }
 

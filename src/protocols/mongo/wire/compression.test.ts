@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { packSnappy } from "../../../base/snappy.ts";
+import { encodeSnappy } from "../../../base/snappy.ts";
 import { compress, compressedOpcode, decompress, shouldCompressReply } from "./compression.ts";
 
 const OP_MSG = 2013;
@@ -27,7 +27,7 @@ const plain = messageOf(OP_MSG, body);
 test("every supported compressor is read, and zlib requests get compressed replies", async () => {
   const zlib = await compress(plain);
   assert.ok(zlib.length < plain.length);
-  const snappy = compressedOf(1, body.length, packSnappy(body));
+  const snappy = compressedOf(1, body.length, encodeSnappy(body));
   for (const message of [zlib, snappy, compressedOf(0, body.length, body)]) {
     assert.deepEqual(await decompress(message, BYTES_MAX), plain);
     assert.equal(shouldCompressReply(message), message === zlib);
@@ -40,8 +40,8 @@ test("decompress() refuses what is damaged, too long or unknown", async () => {
     [compressedOf(1, body.length, body), /as 1000 bytes of Snappy/],
     [compressedOf(2, body.length, body), /as 1000 bytes of zlib/],
     [compressedOf(3, body.length, body), /Compressor 3 is unknown/],
-    [compressedOf(1, BYTES_MAX, packSnappy(body)), /at most 10000/],
-    [compressedOf(1, 1_001, packSnappy(body)), /has 1000 bytes: expected 1001/],
+    [compressedOf(1, BYTES_MAX, encodeSnappy(body)), /at most 10000/],
+    [compressedOf(1, 1_001, encodeSnappy(body)), /has 1000 bytes: expected 1001/],
   ];
   for (const [message, text] of cases) await assert.rejects(decompress(message, BYTES_MAX), text);
 });

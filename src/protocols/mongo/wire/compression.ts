@@ -6,7 +6,7 @@
  */
 import { promisify } from "node:util";
 import { deflate, inflate } from "node:zlib";
-import { unpackSnappy } from "../../../base/snappy.ts";
+import { decompressSnappy } from "../../../base/snappy.ts";
 import { int32At } from "../../../bson/read.ts";
 import { HEADER_BYTES } from "./message-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
@@ -55,7 +55,7 @@ export async function decompress(message: Buffer, bytesMax: number): Promise<Buf
 async function original(compressor: number, data: Buffer, length: number): Promise<Buffer> {
   if (compressor === compressors.noop) return data;
   if (compressor === compressors.snappy) {
-    const unpacked = unpackSnappy(data, length);
+    const unpacked = decompressSnappy(data, length);
     if (unpacked === undefined) throw unreadable("Snappy", length);
     return unpacked;
   }

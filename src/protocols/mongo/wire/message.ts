@@ -7,7 +7,7 @@
  *   OP_QUERY   i32 flags, "admin.$cmd", 00, i32, i32, the command; used only for the first hello
  *   OP_REPLY   i32 flags, i64, i32, i32 count, a document; the reply to OP_QUERY
  */
-import { checkDocument, Elements, int32At } from "../../../bson/read.ts";
+import { checkDocument, ElementCursor, int32At } from "../../../bson/read.ts";
 import { crc32c } from "./crc32c.ts";
 import { HEADER_BYTES } from "./message-reader.ts";
 import { ProtocolError } from "./protocol-error.ts";
@@ -184,6 +184,6 @@ export function setMoreToCome(answer: Buffer): void {
 
 /** Returns the command's name, which is the name of the body's first field. */
 export function commandNameOf(body: Buffer): string {
-  const elements = new Elements(body);
+  const elements = new ElementCursor(body);
   return elements.next() ? elements.name : "";
 }

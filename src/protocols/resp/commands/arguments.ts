@@ -1,7 +1,7 @@
 /**
  * Provides helpers that define command families and convert arguments to the types of the models.
  */
-import { latin1Of } from "../../../base/buffer-view.ts";
+import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import type { Key } from "../../../base/key.ts";
 import { parseInt64 } from "../../../models/keys/numbers.ts";
 import type { CommandFlag, CommandHandler, CommandSpec, KeyPositions } from "../command.ts";
@@ -45,7 +45,7 @@ export function defineCommands<Shared extends keyof CommandFields>(
 /** Returns the argument at index `at` as a key. The arity check must guarantee that it exists. */
 export function keyAt(args: readonly Buffer[], at: number): Key {
   const bytes = args[at] as Buffer;
-  return latin1Of(bytes, 0, bytes.length);
+  return decodeLatin1(bytes, 0, bytes.length);
 }
 
 /** Returns the argument at index `at`. The arity check must guarantee that it exists. */

@@ -4,15 +4,15 @@ import {
   combineBits,
   countOnes,
   findBit,
-  fitInteger,
-  integerAtBit,
+  applyBitfieldOverflow,
+  readBitfield,
   putBit,
-  putInteger,
+  writeBitfield,
 } from "../../../models/keys/bits.ts";
-import type { BitOperation, IntegerType, Overflow } from "../../../models/keys/bits.ts";
+import type { BitOperation, BitfieldType, BitfieldOverflow } from "../../../models/keys/bits.ts";
 import { deleteKey } from "../../../models/keys/generic.ts";
 import { parseInt64 } from "../../../models/keys/numbers.ts";
-import { changeBytes, getString, setString } from "../../../models/keys/strings.ts";
+import { editStringBytes, getString, setString } from "../../../models/keys/strings.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -116,7 +116,7 @@ function setbit({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
     return before;
   };
   const lengthMin = Math.floor(offset / 8) + 1;
-  reply.integer(session.write((tx) => changeBytes(tx, at, { key, lengthMin, change })));
+  reply.integer(session.write((tx) => editStringBytes(tx, at, { key, lengthMin, change })));
 }
 
 function getbit({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -204,10 +204,10 @@ function bitop({ session }: RespClient, args: readonly Buffer[], reply: ReplyWri
 /** One GET, SET or INCRBY operation of a BITFIELD command. */
 interface FieldStep {
   readonly kind: "GET" | "SET" | "INCRBY";
-  readonly type: IntegerType;
+  readonly type: BitfieldType;
   readonly offset: number;
   readonly operand: bigint;
-  readonly overflow: Overflow;
+  readonly overflow: BitfieldOverflow;
 }
 
 function bitfield(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -223,7 +223,7 @@ function bitfield(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
   const ends = writes.map(({ offset, type }) => Math.ceil((offset + type.bits) / 8));
   const lengthMin = Math.max(...ends);
   const change = (bytes: Buffer): (bigint | undefined)[] => applySteps(bytes, steps);
-  reply.value(session.write((tx) => changeBytes(tx, at, { key, lengthMin, change })));
+  reply.value(session.write((tx) => editStringBytes(tx, at, { key, lengthMin, change })));
 }
 
 function bitfieldRo(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -239,11 +239,15 @@ function bitfieldRo(client: RespClient, args: readonly Buffer[], reply: ReplyWri
 /** Applies the operations to `bytes` in place, and returns the reply of each. */
 function applySteps(bytes: Buffer, steps: readonly FieldStep[]): (bigint | undefined)[] {
   return steps.map(({ kind, type, offset, operand, overflow }) => {
-    const before = integerAtBit(bytes, type, offset);
+    const before = readBitfield(bytes, type, offset);
     if (kind === "GET") return before;
-    const value = fitInteger(newFieldValue(kind, { before, type, operand }), type, overflow);
+    const value = applyBitfieldOverflow(
+      newFieldValue(kind, { before, type, operand }),
+      type,
+      overflow,
+    );
     if (value === undefined) return undefined;
-    putInteger(bytes, type, { offset, value });
+    writeBitfield(bytes, type, { offset, value });
     return kind === "SET" ? before : value;
   });
 }
@@ -264,14 +268,14 @@ const overflows: readonly string[] = ["WRAP", "SAT", "FAIL"];
 
 function fieldSteps(args: readonly Buffer[]): FieldStep[] {
   const steps: FieldStep[] = [];
-  let overflow: Overflow = "WRAP";
+  let overflow: BitfieldOverflow = "WRAP";
   for (let at = 1; at < args.length;) {
     const kind = keywordAt(args, at);
     const left = args.length - at - 1;
     if (kind === "OVERFLOW" && left >= 1) {
       const word = keywordAt(args, at + 1);
       if (!overflows.includes(word)) throw new ReplyError("ERR Invalid OVERFLOW type specified");
-      overflow = word as Overflow;
+      overflow = word as BitfieldOverflow;
       at += 2;
       continue;
     }
@@ -286,7 +290,7 @@ function fieldSteps(args: readonly Buffer[]): FieldStep[] {
   return steps;
 }
 
-function integerType(text: Buffer): IntegerType {
+function integerType(text: Buffer): BitfieldType {
   const [, sign, width] = /^([iu])([1-9]\d?)$/.exec(text.toString("latin1")) ?? [];
   const bits = Number(width ?? 0);
   const signed = sign === "i";

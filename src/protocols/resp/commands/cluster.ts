@@ -2,7 +2,7 @@
  * Implements CLUSTER for Redis Cluster clients. With one shard, the leader owns every slot and the
  * followers appear as its replicas. With several shards, the slot map assigns the slots.
  */
-import { keySlot, SLOTS } from "../../../base/crc16.ts";
+import { keySlot, SLOT_COUNT } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
 import { listKeys } from "../../../models/keys/generic.ts";
 import type { RespClient } from "../command.ts";
@@ -141,7 +141,9 @@ function listNodes(client: RespClient, _args: readonly Buffer[], reply: ReplyWri
  * Returns the slot argument of CLUSTER COUNTKEYSINSLOT or GETKEYSINSLOT, or -1 if it is invalid.
  */
 export function slotArgument([, slot]: readonly Buffer[]): number {
-  return /^\d{1,5}$/.test(String(slot)) && Number(String(slot)) < SLOTS ? Number(String(slot)) : -1;
+  return /^\d{1,5}$/.test(String(slot)) && Number(String(slot)) < SLOT_COUNT
+    ? Number(String(slot))
+    : -1;
 }
 
 /** The maximum number of keys in a namespace for the per-slot commands, which scan all keys. */
@@ -164,14 +166,14 @@ function keysInSlot({ session }: RespClient, slot: number, countMax: number): re
 
 function countKeysInSlot(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const slot = integerAt(args, 0);
-  if (slot < 0 || slot >= SLOTS) throw new ReplyError("ERR Invalid slot");
+  if (slot < 0 || slot >= SLOT_COUNT) throw new ReplyError("ERR Invalid slot");
   reply.integer(keysInSlot(client, slot, Number.POSITIVE_INFINITY).length);
 }
 
 function getKeysInSlot(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const slot = integerAt(args, 0);
   const count = integerAt(args, 1);
-  if (slot < 0 || slot >= SLOTS || count < 0) {
+  if (slot < 0 || slot >= SLOT_COUNT || count < 0) {
     throw new ReplyError("ERR Invalid slot or number of keys");
   }
   const keys = keysInSlot(client, slot, count);
@@ -182,8 +184,8 @@ function info(client: RespClient, _args: readonly Buffer[], reply: ReplyWriter):
   const known = knownShards(client);
   const lines = {
     cluster_state: known.every(({ isUp }) => isUp) ? "ok" : "fail",
-    cluster_slots_assigned: SLOTS,
-    cluster_slots_ok: SLOTS,
+    cluster_slots_assigned: SLOT_COUNT,
+    cluster_slots_ok: SLOT_COUNT,
     cluster_slots_pfail: 0,
     cluster_slots_fail: 0,
     cluster_known_nodes: known.flatMap(({ nodes }) => nodes).length,

@@ -7,7 +7,7 @@ import { must } from "../../../base/assert.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
 import { globMatches } from "../../../base/glob.ts";
 import { ACCESS_LOG_LENGTH_LIMIT } from "../../../engine/auth/access-log.ts";
-import { DATABASES } from "../../../models/namespaces/databases.ts";
+import { DATABASE_COUNT } from "../../../models/namespaces/databases.ts";
 import { zeroCounts } from "../../clients.ts";
 import { checkAccess } from "../access.ts";
 import type { RespClient, RespServer } from "../command.ts";
@@ -70,7 +70,7 @@ const parameters: Readonly<Record<string, Parameter>> = {
   "busy-reply-threshold": slowScriptTime,
   "client-query-buffer-limit": fixed(String(requestLimits.queryBytes)),
   "cluster-enabled": { get: ({ cluster }) => (cluster === undefined ? "no" : "yes") },
-  databases: fixed(String(DATABASES)),
+  databases: fixed(String(DATABASE_COUNT)),
   "set-max-intset-entries": ignoredSetting("set-max-intset-entries", "512"),
   "zset-max-listpack-entries": sortedEntries,
   "zset-max-listpack-value": sortedValue,

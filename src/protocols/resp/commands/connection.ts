@@ -1,6 +1,6 @@
 /** Implements the connection commands PING, ECHO, HELLO, AUTH, QUIT, RESET and SELECT. */
 import { keyFromBytes } from "../../../base/key.ts";
-import { orUndefined } from "../../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { defaultUser } from "../../../engine/auth/users.ts";
 import { databasePath } from "../../../models/namespaces/databases.ts";
 import { admitLogin } from "../admit-command.ts";
@@ -123,7 +123,7 @@ function loginOf(args: readonly Buffer[]): Login {
 
 /** Extracts the credentials from HELLO. Invalid arguments are left for the handler to report. */
 function helloLogin(args: readonly Buffer[]): Login | undefined {
-  const given = orUndefined(() => helloOptions(args.slice(1)));
+  const given = tryOrUndefined(() => helloOptions(args.slice(1)));
   return given?.password === undefined ? undefined : { user: given.user, password: given.password };
 }
 

@@ -1,5 +1,5 @@
 /** Implements MOVE, COPY and SWAPDB, which can use two numbered databases. */
-import { orUndefined } from "../../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { copyKey, moveKey } from "../../../models/keys/generic.ts";
 import { swapKeys } from "../../../models/keys/swap-keys.ts";
 import { branchOf } from "../../../sharding/transactions/branch.ts";
@@ -88,7 +88,7 @@ function swap(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): 
   if (usesClientSideRouting(client))
     throw new ReplyError("ERR SWAPDB is not allowed in cluster mode");
   for (const [at, which] of ["first", "second"].entries()) {
-    const isInteger = orUndefined(() => int32At(args, at)) !== undefined;
+    const isInteger = tryOrUndefined(() => int32At(args, at)) !== undefined;
     if (!isInteger) throw new ReplyError(`ERR invalid ${which} DB index`);
   }
   const { session, server } = client;

@@ -11,7 +11,7 @@ import {
   renameKey,
   typeOfKey,
 } from "../../../models/keys/generic.ts";
-import { keyTypeRow } from "../../../models/keys/key-types.ts";
+import { keyTypeInfo } from "../../../models/keys/key-types.ts";
 import type { KeyPositions, RespClient } from "../command.ts";
 import { ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -196,7 +196,7 @@ function exists({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 function type({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const found = typeOfKey(session.view(), session.keys(), keyAt(args, 0));
   if (found === undefined) reply.simple("none");
-  else reply.simple(keyTypeRow(found).name);
+  else reply.simple(keyTypeInfo(found).name);
 }
 
 function expireAs(form: ExpiryFormat, command: string) {

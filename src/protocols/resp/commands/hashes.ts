@@ -13,7 +13,7 @@ import {
 import type { Field } from "../../../models/keys/hashes.ts";
 import { incrementOfNaN } from "../../../models/keys/key-error.ts";
 import { parseLongDouble } from "../../../models/keys/long-double.ts";
-import { sample } from "../../../models/keys/members.ts";
+import { randomSample } from "../../../models/keys/members.ts";
 import type { RespClient } from "../command.ts";
 import { arityError, ReplyError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -248,7 +248,8 @@ function hrandfield({ session }: RespClient, args: readonly Buffer[], reply: Rep
     draw: () => fields[random.below(fields.length)] as Field,
     memberOf: ([name]: Field) => name,
   };
-  const chosen = fields.length === 0 ? [] : sample(population, checkedSampleCount(count), random);
+  const chosen =
+    fields.length === 0 ? [] : randomSample(population, checkedSampleCount(count), random);
   if (args.length > 1) writeFields(chosen, reply, args.length === 3);
   else if (chosen[0] === undefined) reply.null();
   else reply.binary(chosen[0][0]);

@@ -10,7 +10,7 @@ import { countFields, listFields } from "../../../models/keys/hashes.ts";
 import type { Field } from "../../../models/keys/hashes.ts";
 import { keyTypes } from "../../../models/keys/header.ts";
 import type { MemberPage } from "../../../models/keys/members.ts";
-import { shortened } from "../../../models/keys/rows.ts";
+import { shortenLongName } from "../../../models/keys/rows.ts";
 import type { RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
 import type { ReplyWriter } from "../reply-writer.ts";
@@ -113,7 +113,7 @@ export function matchesScanOptions(
 
 /** Returns the scan position at which the keys with this prefix start. */
 function shortenedPrefix(prefix: Key): Key {
-  return shortened(prefix).slice(0, VERBATIM_BYTES_MAX);
+  return shortenLongName(prefix).slice(0, VERBATIM_BYTES_MAX);
 }
 
 /** The number of leading key bytes that are stored verbatim, even when a long key is shortened. */

@@ -3,7 +3,7 @@ import { keyAfterPrefix, keyToBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { toBinaryString } from "../../../engine/auth/binary.ts";
 import { redisCategoriesByCommand } from "../../../engine/operations/redis-categories.ts";
-import { sortKey, storeSort } from "../../../models/keys/sort.ts";
+import { sortElements, storeSort } from "../../../models/keys/sort.ts";
 import type { SortRequest } from "../../../models/keys/sort.ts";
 import type { CommandHandler, RespClient } from "../command.ts";
 import { ReplyError, syntaxError } from "../reply-error.ts";
@@ -74,7 +74,7 @@ function sortAs(command: string): CommandHandler {
     if (store !== undefined) {
       return reply.integer(session.write((tx) => storeSort(tx, keys, { request, key: store })));
     }
-    const values = sortKey(session.view(), keys, request);
+    const values = sortElements(session.view(), keys, request);
     reply.array(values.length);
     for (const value of values) reply.bulkOrNull(value === undefined ? value : keyToBytes(value));
   };

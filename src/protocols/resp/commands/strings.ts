@@ -1,13 +1,13 @@
 /** Implements the string commands of Redis 7. The bitmap commands are in bits.ts. */
 import { KeyError, decrementOverflow } from "../../../models/keys/key-error.ts";
-import { bodyAt } from "../../../models/keys/header.ts";
+import { headerBodyOffset } from "../../../models/keys/header.ts";
 import {
   appendString,
   findString,
   getAndDelete,
   getAndExpire,
   getString,
-  getTexts,
+  getStrings,
   incrementFloat,
   incrementString,
   overwriteString,
@@ -212,7 +212,7 @@ export const stringCommands = defineCommands(
 function get({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const row = findString(session.view(), session.keys(), keyAt(args, 0));
   if (row === undefined) reply.null();
-  else reply.bulkFrom(row, bodyAt(row));
+  else reply.bulkFrom(row, headerBodyOffset(row));
 }
 
 function set({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -301,7 +301,7 @@ function getset({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
 }
 
 function mget({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const values = getTexts(session.view(), session.keys(), keysFrom(args, 0));
+  const values = getStrings(session.view(), session.keys(), keysFrom(args, 0));
   reply.array(values.length);
   for (const value of values) reply.bulkOrNull(value);
 }

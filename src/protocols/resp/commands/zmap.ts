@@ -4,7 +4,7 @@
  */
 import type { KeyRange } from "../../../engine/auth/key-range.ts";
 import { estimateSize } from "../../../models/zmap/estimate-size.ts";
-import { mutation, mutationKinds } from "../../../models/zmap/mutations.ts";
+import { createMutation, mutationKinds } from "../../../models/zmap/mutations.ts";
 import { keySelectors, selectKey } from "../../../models/zmap/scan.ts";
 import type { KeySelector } from "../../../models/zmap/scan.ts";
 import { zchange, zdel, zdelRange, zget, zgetRange, zset } from "../../../models/zmap/zmap.ts";
@@ -222,7 +222,11 @@ function mutate({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
   }
   // Copy the argument, because it points into the input buffer and a transaction may retain it.
   const param = Buffer.from(argumentAt(args, 1));
-  const change = { key: keyAt(args, 0), change: mutation(kind, param), heldBytes: param.length };
+  const change = {
+    key: keyAt(args, 0),
+    change: createMutation(kind, param),
+    heldBytes: param.length,
+  };
   const space = session.zmap;
   session.write((tx) => zchange(tx, space, change));
   reply.ok();

@@ -11,7 +11,7 @@
  * therefore depends on the document, and translateUpdate() produces one update per group of
  * documents with the same shape.
  */
-import { pushTo } from "../../../base/maps.ts";
+import { pushToMapList } from "../../../base/maps.ts";
 import { readDocument, readField } from "../../../bson/read.ts";
 import { BsonRegex, isArray, isDocument } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -138,7 +138,7 @@ export function translateUpdate(
   documents.forEach((document, at) => {
     const places = translator.placesIn(readDocument(document));
     const key = JSON.stringify(places);
-    pushTo(groups, key, ids[at] as BsonValue);
+    pushToMapList(groups, key, ids[at] as BsonValue);
   });
   return Array.from(groups, ([key, own]) => {
     return { ...translator.updateWith(JSON.parse(key) as readonly ResolvedPath[]), ids: own };

@@ -10,7 +10,7 @@ import {
   printExtendedJson,
   printExtendedValue,
 } from "../../../bson/extended-json.ts";
-import { plainJsonDocument } from "../../../bson/plain-json.ts";
+import { simpleJsonToBson } from "../../../bson/plain-json.ts";
 import { checkDocument, findElement, int32At, readDocument } from "../../../bson/read.ts";
 import { bsonTypes, isArray, isDocument, ObjectId } from "../../../bson/types.ts";
 import type { BsonArray, BsonDocument, BsonValue } from "../../../bson/types.ts";
@@ -63,7 +63,7 @@ export function parseDocumentOrArray(argument: Buffer, what: string): BsonDocume
 /** Converts an argument to the BSON to store. A string _id is converted by coerceObjectId(). */
 export function parseNewDocument(argument: Buffer): Buffer {
   if (!isBson(argument)) {
-    const plain = isUtf8(argument) ? plainJsonDocument(argument) : undefined;
+    const plain = isUtf8(argument) ? simpleJsonToBson(argument) : undefined;
     if (plain !== undefined && findElement(plain, 0, idName) === undefined) return plain;
     return encodeDocument(withObjectId(parseExtendedDocument(textOf(argument, "Document"))));
   }

@@ -6,7 +6,7 @@
  *    "$compound": [{"fields": [{"selector": "a", "bson_type": "string"}, …], "name": …, …}],
  *    "$vector": {"field": "embedding", "dimensions": 384, "distance": "cosine", "name": …}}
  */
-import { oneOfNames } from "../../../base/invalid-argument.ts";
+import { describeValidNames } from "../../../base/invalid-argument.ts";
 import { bsonTypes, isArray, isDocument, isInt32 } from "../../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../../bson/types.ts";
 import type { IndexRequest } from "../../../engine/documents/documents-api.ts";
@@ -104,7 +104,7 @@ const indexWords = [
 function checkWords(owner: string, schema: BsonDocument, words: readonly string[]): void {
   for (const name of schema.keys()) {
     if (words.includes(name)) continue;
-    throw invalid(`'${owner}' has '${name}', expected ${oneOfNames(name, words)}`);
+    throw invalid(`'${owner}' has '${name}', expected ${describeValidNames(name, words)}`);
   }
 }
 

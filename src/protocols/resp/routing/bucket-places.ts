@@ -3,7 +3,7 @@
  * shard, so that pipelined commands share that shard's syncs. All other commands go through the
  * meta shard.
  */
-import { orUndefined } from "../../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { SentCommand } from "../command.ts";
 import { shardOfCursor } from "../documents/bucket-cursors.ts";
@@ -42,7 +42,7 @@ export class BucketRouter {
       return { shard: cursorShard(parts, command), isNarrow: spec.name === "BUCKET.CLOSE" };
     }
     const bucket = String(args[0]);
-    const found = orUndefined(() => server.engine.documents.findBucket(session.context, bucket));
+    const found = tryOrUndefined(() => server.engine.documents.findBucket(session.context, bucket));
     const [first = META_SHARD, other] = found?.layout.shards ?? [];
     const shard = other === undefined ? first : META_SHARD;
     const isWrite = spec.flags.includes("write");

@@ -4,7 +4,7 @@
  * check.
  */
 import { getOrCreate } from "../../../base/maps.ts";
-import { orUndefined } from "../../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import type { Script } from "../../../engine/scripts/script.ts";
 import type { CommandLookup, RespClient, SentCommand } from "../command.ts";
 import { keyAt } from "../commands/arguments.ts";
@@ -36,8 +36,8 @@ export function mayUseUndeclaredKeys(
   if (spec.group !== "scripting") return false;
   const { scripts } = server.engine;
   const script = spec.name.startsWith("evalsha")
-    ? orUndefined(() => scripts.find(session, keyAt(args, 0).toLowerCase()))
-    : orUndefined(() => scripts.compile(session, keyAt(args, 0)));
+    ? tryOrUndefined(() => scripts.find(session, keyAt(args, 0).toLowerCase()))
+    : tryOrUndefined(() => scripts.compile(session, keyAt(args, 0)));
   if (script === undefined) return true;
   return !getOrCreate(known, script, () => usesOnlyDeclaredKeys(script.source, server.table));
 }

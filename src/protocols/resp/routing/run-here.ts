@@ -1,6 +1,6 @@
 /** Runs commands on this process's shard, for local clients and for proxied sessions. */
 import { must } from "../../../base/assert.ts";
-import { orUndefined } from "../../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import type { AssumedNamespace } from "../../../engine/keys/assumed-namespace.ts";
 import type { Branch } from "../../../sharding/transactions/branch.ts";
@@ -72,7 +72,7 @@ export function canSkipAdmission(
  * locks, because its handler will fail on the same lookup or on an invalid argument.
  */
 export function hasNamespace({ session }: RespClient): boolean {
-  return orUndefined(() => session.namespace) !== undefined;
+  return tryOrUndefined(() => session.namespace) !== undefined;
 }
 
 /** Runs a command once its keys are unlocked. See CommandAdmission.admit(). */

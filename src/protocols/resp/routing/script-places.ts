@@ -8,7 +8,7 @@ import { keySlot } from "../../../base/crc16.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { keyFromBytes } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
-import { orUndefined } from "../../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { RowsLockedError } from "../../../shard/spread.ts";
 import { reasonLocksNeeded } from "../../../sharding/links/own-shard.ts";
@@ -95,7 +95,7 @@ function checkTopic(client: RespClient, command: SentCommand, { keys }: Declared
   const shard = shardOfEventChange(
     topics,
     command,
-    orUndefined(() => client.session.namespace.id),
+    tryOrUndefined(() => client.session.namespace.id),
   );
   throw new OtherShardError(isMeta && !hasKeys && shard !== META_SHARD ? shard : undefined);
 }

@@ -11,7 +11,7 @@
  * foresee-namespaces.ts handles commands that follow a change to the namespace tree.
  */
 import { must } from "../../../base/assert.ts";
-import { orUndefined } from "../../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { assumedNamespaceIn } from "../../../engine/keys/assumed-namespace.ts";
 import {
@@ -246,7 +246,7 @@ export class CrossShardExec {
   async #defer(command: CountedCommand): Promise<Buffer> {
     const parts = this.#parts;
     if (changesEvents(command) && !parts.shards.topics.places.runsEarlierRelease(META_SHARD)) {
-      orUndefined(() => new DeferredCommand(parts, command).mention());
+      tryOrUndefined(() => new DeferredCommand(parts, command).mention());
     }
     // Count it as a write, so that the keys stay locked and consistent with what it reads at
     // commit.

@@ -1,6 +1,6 @@
 /** Routes the frequently used event commands directly to the shard of their topic. */
 import { must } from "../../../base/assert.ts";
-import { orUndefined } from "../../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import { META_SHARD } from "../../../cluster/slot-map.ts";
 import { unverifiedDeliveryOrigin } from "../../../models/events/groups/delivery-id.ts";
 import { topicRef } from "../../../models/events/messages/topic-ref.ts";
@@ -97,7 +97,7 @@ export function canChangeEventsLocally(
     return !ids.some((id) => topics.isDeliveryAway(String(id)));
   }
   if (links.own !== META_SHARD && mayBeAudited(command)) return false;
-  const id = orUndefined(() => session.namespace.id);
+  const id = tryOrUndefined(() => session.namespace.id);
   return id === undefined || !topics.isAway(topicRef(id, String(args[0])));
 }
 
@@ -129,7 +129,7 @@ export function moveTopicsToMetaShard(
   if (!commands.some(changesEvents)) return undefined;
   const { places, placer } = must(router?.shards).topics;
   if (placer === undefined || !places.isUpgrading) return undefined;
-  const id = orUndefined(() => session.namespace.id);
+  const id = tryOrUndefined(() => session.namespace.id);
   const topics = commands.filter(changesEvents).flatMap(({ spec, args }) => {
     if (topicCommands.has(spec.name))
       return id === undefined ? [] : places.find(id, String(args[0]));

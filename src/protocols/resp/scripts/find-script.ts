@@ -1,5 +1,5 @@
 /** Resolves the first two arguments of EVAL, EVALSHA, FCALL and their read-only forms. */
-import { orUndefined } from "../../../base/or-undefined.ts";
+import { tryOrUndefined } from "../../../base/or-undefined.ts";
 import type { Script } from "../../../engine/scripts/script.ts";
 import type { RespClient } from "../command.ts";
 import { integerAt, keyAt } from "../commands/arguments.ts";
@@ -19,7 +19,7 @@ export function findScript(
   if (command.startsWith("fcall")) {
     const script = scripts.functions.find(session, keyAt(args, 0));
     if (script === undefined) throw new ReplyError("ERR Function not found");
-    const count = orUndefined(() => integerAt(args, 1));
+    const count = tryOrUndefined(() => integerAt(args, 1));
     if (count === undefined) throw new ReplyError("ERR Bad number of keys provided");
     return { script, count: checkedCount(count, args) };
   }

@@ -1,6 +1,6 @@
 /** Writes the result of a script as a reply, by Redis' rules. Metatables are ignored. */
-import { allocate, spend } from "../../../lua/runtime/meter.ts";
-import { beforeZero, formatNumber, toInteger } from "../../../lua/runtime/numbers.ts";
+import { chargeAllocation, chargeSteps } from "../../../lua/runtime/meter.ts";
+import { truncateAtNul, formatNumber, toInteger } from "../../../lua/runtime/numbers.ts";
 import { Table } from "../../../lua/runtime/values.ts";
 import type { Value } from "../../../lua/runtime/values.ts";
 import type { ReplyWriter, RespVersion } from "../reply-writer.ts";
@@ -18,7 +18,7 @@ export interface Output {
 
 export function luaToReply(value: Value, output: Output, depth = 0): void {
   const { reply, version } = output;
-  allocate(ELEMENT_BYTES + (typeof value === "string" ? value.length : 0));
+  chargeAllocation(ELEMENT_BYTES + (typeof value === "string" ? value.length : 0));
   if (typeof value === "string") reply.binary(value);
   else if (typeof value === "number") {
     const integer = toInteger(value);
@@ -31,9 +31,9 @@ export function luaToReply(value: Value, output: Output, depth = 0): void {
 }
 
 function lineOf(text: string): string {
-  spend(LINE_STEPS + text.length);
-  allocate(text.length);
-  return beforeZero(text).replaceAll(/[\r\n]/g, " ");
+  chargeSteps(LINE_STEPS + text.length);
+  chargeAllocation(text.length);
+  return truncateAtNul(text).replaceAll(/[\r\n]/g, " ");
 }
 
 /** Writes a table that represents a single value, such as {ok = text}. Returns false for others. */
@@ -55,7 +55,7 @@ function writeVerbatim(fields: Value, reply: ReplyWriter): boolean {
   const format = fields.get("format");
   const text = fields.get("string");
   if (typeof format !== "string" || typeof text !== "string") return false;
-  allocate(text.length);
+  chargeAllocation(text.length);
   writeTyped(reply, `=${text.length + 4}\r\n${format.slice(0, 3).padEnd(3)}:`, text);
   return true;
 }
@@ -68,7 +68,7 @@ function writeTyped(reply: ReplyWriter, header: string, text: string): void {
 
 function writeCollection(table: Table, output: Output, depth: number): void {
   const { reply } = output;
-  spend(TABLE_STEPS);
+  chargeSteps(TABLE_STEPS);
   const map = table.get("map");
   const set = table.get("set");
   let elements: readonly Value[];
@@ -80,7 +80,7 @@ function writeCollection(table: Table, output: Output, depth: number): void {
     reply.set(elements.length);
   } else {
     const end = table.items.findIndex((item) => item === undefined);
-    allocate(ELEMENT_BYTES * Math.max(end, 0));
+    chargeAllocation(ELEMENT_BYTES * Math.max(end, 0));
     elements = end < 0 ? table.items : table.items.slice(0, end);
     reply.array(elements.length);
   }

@@ -2,9 +2,9 @@
  * Converts the reply of a command to a Lua value, by Redis' rules. The reply is not validated,
  * because this server wrote it.
  */
-import { latin1Of } from "../../../base/buffer-view.ts";
+import { decodeLatin1 } from "../../../base/buffer-view.ts";
 import { errorCountedField } from "../../../engine/scripts/redis-library.ts";
-import { allocate } from "../../../lua/runtime/meter.ts";
+import { chargeAllocation } from "../../../lua/runtime/meter.ts";
 import { toNumber } from "../../../lua/runtime/numbers.ts";
 import { STRING_BYTES } from "../../../lua/runtime/operators.ts";
 import { Table, tableOf } from "../../../lua/runtime/values.ts";
@@ -18,7 +18,7 @@ interface Input {
 }
 
 export function replyToLua(bytes: Buffer): Value {
-  allocate(bytes.length);
+  chargeAllocation(bytes.length);
   return read({ bytes, at: 0 });
 }
 
@@ -32,17 +32,17 @@ function read(input: Input): Value {
     case ":":
       return integerIn(bytes, at + 1, end);
     case "+":
-      return new Table().set("ok", latin1Of(bytes, at + 1, end));
+      return new Table().set("ok", decodeLatin1(bytes, at + 1, end));
     case "-":
-      return new Table().set("err", latin1Of(bytes, at + 1, end)).set(errorCountedField, true);
+      return new Table().set("err", decodeLatin1(bytes, at + 1, end)).set(errorCountedField, true);
     case "_":
       return undefined;
     case "#":
-      return latin1Of(bytes, at + 1, end) === "t";
+      return decodeLatin1(bytes, at + 1, end) === "t";
     case ",":
-      return new Table().set("double", toNumber(latin1Of(bytes, at + 1, end)));
+      return new Table().set("double", toNumber(decodeLatin1(bytes, at + 1, end)));
     case "(":
-      return new Table().set("big_number", latin1Of(bytes, at + 1, end));
+      return new Table().set("big_number", decodeLatin1(bytes, at + 1, end));
     default:
       return readBody(input, type, integerIn(bytes, at + 1, end));
   }
@@ -51,8 +51,8 @@ function read(input: Input): Value {
 function readBody(input: Input, type: string, length: number): Value {
   if (length < 0) return false;
   if (type === "$" || type === "=") {
-    allocate(STRING_BYTES);
-    const text = latin1Of(input.bytes, input.at, input.at + length);
+    chargeAllocation(STRING_BYTES);
+    const text = decodeLatin1(input.bytes, input.at, input.at + length);
     input.at += length + 2;
     if (type === "$") return text;
     const verbatim = tableOf({ format: text.slice(0, 3), string: text.slice(4) });
@@ -67,7 +67,7 @@ function readBody(input: Input, type: string, length: number): Value {
 }
 
 function integerIn(bytes: Buffer, start: number, end: number): number {
-  if (end - start > 15) return Number(latin1Of(bytes, start, end));
+  if (end - start > 15) return Number(decodeLatin1(bytes, start, end));
   if (bytes[start] === 0x2d) return -integerIn(bytes, start + 1, end);
   let value = 0;
   for (let at = start; at < end; at++) value = 10 * value + (bytes[at] as number) - 0x30;

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
 import { influxServer } from "../../../../../test/support/influx-server.ts";
-import { bytesField, varintField } from "../../../../base/protobuf.ts";
+import { encodeBytesField, encodeVarintField } from "../../../../base/protobuf.ts";
 
 const json = { "content-type": "application/json" };
 const protobuf = { "content-type": "application/x-protobuf" };
@@ -80,14 +80,20 @@ test("/v1/metrics accepts and returns protobuf", async () => {
   const fixed = (field: number, value: bigint): Buffer => {
     return Buffer.of((field << 3) | 1, ...new Uint8Array(BigInt64Array.of(value).buffer));
   };
-  const point = bytesField(1, Buffer.concat([fixed(3, BigInt(timeUnixNano)), fixed(6, -5n)]));
-  const sum = bytesField(7, Buffer.concat([point, bytesField(1, ""), varintField(2, 1)]));
-  const named = Buffer.concat([sum, bytesField(1, "m")]);
-  const body = bytesField(1, bytesField(2, bytesField(2, named)));
+  const point = encodeBytesField(1, Buffer.concat([fixed(3, BigInt(timeUnixNano)), fixed(6, -5n)]));
+  const sum = encodeBytesField(
+    7,
+    Buffer.concat([point, encodeBytesField(1, ""), encodeVarintField(2, 1)]),
+  );
+  const named = Buffer.concat([sum, encodeBytesField(1, "m")]);
+  const body = encodeBytesField(1, encodeBytesField(2, encodeBytesField(2, named)));
   const sent = { method: "POST", url: "/v1/metrics", headers: protobuf } as const;
   const answer = await server.inject({ ...sent, body });
-  const message = bytesField(2, 'metric "m": a data point has no timeUnixNano');
-  assert.deepEqual(answer.rawPayload, bytesField(1, Buffer.concat([varintField(1, 1), message])));
+  const message = encodeBytesField(2, 'metric "m": a data point has no timeUnixNano');
+  assert.deepEqual(
+    answer.rawPayload,
+    encodeBytesField(1, Buffer.concat([encodeVarintField(1, 1), message])),
+  );
   assert.equal(answer.headers["content-type"], protobuf["content-type"]);
   assert.equal(await csv("m", "*"), "otel.temporality,value\ndelta,-5\n");
   assert.equal((await server.inject({ ...sent, body: body.subarray(0, -1) })).statusCode, 400);

@@ -1,7 +1,7 @@
 /** Implements POST /v1/metrics, which receives OpenTelemetry metrics as protobuf or JSON. */
 import { isCronosError } from "../../../../base/errors.ts";
-import { plainBytes } from "../../../../base/plain-text.ts";
-import { bytesField, varintField } from "../../../../base/protobuf.ts";
+import { normalizeToUtf8 } from "../../../../base/plain-text.ts";
+import { encodeBytesField, encodeVarintField } from "../../../../base/protobuf.ts";
 import { collectLines } from "../convert-lines.ts";
 import { DroppedSampleCounter } from "../drop-tally.ts";
 import type { InfluxResponse, InfluxBackend, InfluxRequest, InfluxRoute } from "../influx-route.ts";
@@ -67,7 +67,10 @@ async function exportMetrics(
   const body = await decompressBody(request);
   if (!Buffer.isBuffer(body)) return failure(body.status, body.error ?? "", sent);
   const metrics = new OtlpLineConverter(isJson ? jsonEncoding : protobufEncoding, drops);
-  const lines = await collectLines(metrics.of(isJson ? plainBytes(body) : body), request.signal);
+  const lines = await collectLines(
+    metrics.of(isJson ? normalizeToUtf8(body) : body),
+    request.signal,
+  );
   const wanted = { database, policy: request.query.get("rp") ?? "", lines, isUnordered: true };
   const store = database === defaultDatabase ? storeLinesCreatingDatabase : storeLines;
   drops.addOutcome(await store(wanted, request, backend));
@@ -78,8 +81,11 @@ async function exportMetrics(
     const partialSuccess = { rejectedDataPoints: String(rejected), errorMessage };
     return { status: 200, body: errorMessage === "" ? {} : { partialSuccess } };
   }
-  const partial = Buffer.concat([varintField(1, rejected), bytesField(2, errorMessage)]);
-  const answer = errorMessage === "" ? Buffer.alloc(0) : bytesField(1, partial);
+  const partial = Buffer.concat([
+    encodeVarintField(1, rejected),
+    encodeBytesField(2, errorMessage),
+  ]);
+  const answer = errorMessage === "" ? Buffer.alloc(0) : encodeBytesField(1, partial);
   return { status: 200, headers: protobufHeaders, body: answer };
 }
 
@@ -88,6 +94,6 @@ function failure(status: number, message: string, { isJson, drops }: Export): In
   drops.fail(message);
   const [, , code] = failures.find(([, known]) => known === status) ?? failures[0];
   if (isJson) return { status, body: { code, message } };
-  const body = Buffer.concat([varintField(1, code), bytesField(2, message)]);
+  const body = Buffer.concat([encodeVarintField(1, code), encodeBytesField(2, message)]);
   return { status, headers: protobufHeaders, body };
 }

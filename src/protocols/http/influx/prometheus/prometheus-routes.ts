@@ -10,7 +10,7 @@ import { writeErrorResponse } from "../write-routes.ts";
 import { encodeReadResponse, translateReadRequest } from "./remote-read.ts";
 import type { TranslatedQuery } from "./remote-read.ts";
 import { samplesToLineProtocol, detectVersion2 } from "./remote-write.ts";
-import { packSnappy, unpackSnappy } from "../../../../base/snappy.ts";
+import { encodeSnappy, decompressSnappy } from "../../../../base/snappy.ts";
 
 const PIECE_ROWS = 1000;
 /** The maximum decompressed size of a write request. vmagent sends up to 8 MiB, Prometheus less. */
@@ -114,7 +114,7 @@ const read: InfluxRoute = {
       const limit = "currently only supports one query at a time";
       return influxError(400, `Prometheus read endpoint ${limit}`);
     }
-    const body = packSnappy(await runSelect(select, request, backend));
+    const body = encodeSnappy(await runSelect(select, request, backend));
     const headers = { "content-type": "application/x-protobuf", "content-encoding": "snappy" };
     return { status: 200, headers, body };
   },
@@ -124,7 +124,7 @@ export const prometheusRoutes: readonly InfluxRoute[] = [write, read];
 
 /** Decompresses a Snappy body. Throws INVALID_ARGUMENT. */
 function decompress(body: Buffer, bytesMax: number): Buffer {
-  const message = unpackSnappy(body, bytesMax);
+  const message = decompressSnappy(body, bytesMax);
   if (message !== undefined) return message;
   const text = `snappy: corrupt input, or more than ${bytesMax} bytes`;
   throw new CronosError("INVALID_ARGUMENT", text);

@@ -1,6 +1,6 @@
 /** Translates a read request of Prometheus to a SELECT, and its result to the response. */
 import { CronosError } from "../../../../base/errors.ts";
-import { bytesField } from "../../../../base/protobuf.ts";
+import { encodeBytesField } from "../../../../base/protobuf.ts";
 import type { QueryEvent, ResultSeries } from "../../../../engine/series/results/query-result.ts";
 import { quoteName, quoteString } from "../../../../influxql/quote.ts";
 import { MS_NS } from "../../../../models/series/catalog/series-time.ts";
@@ -100,10 +100,10 @@ export async function encodeReadResponse(events: AsyncIterable<QueryEvent>): Pro
     }
     pieces.push(piece);
     if (event.series.isPartial) continue;
-    all.push(bytesField(1, Buffer.concat(pieces)));
+    all.push(encodeBytesField(1, Buffer.concat(pieces)));
     pieces = [];
   }
-  return bytesField(1, Buffer.concat(all));
+  return encodeBytesField(1, Buffer.concat(all));
 }
 
 function labelsOf({ tags }: ResultSeries): Label[] {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasCode } from "../../../../../test/support/test-shard.ts";
-import { bytesField } from "../../../../base/protobuf.ts";
+import { encodeBytesField } from "../../../../base/protobuf.ts";
 import { collectLines } from "../convert-lines.ts";
 import { DroppedSampleCounter } from "../drop-tally.ts";
 import { timeSeriesCodec, writeRequestCodec } from "./messages.ts";
@@ -17,8 +17,11 @@ function request(label: string, count: number): Buffer {
 /** A request of version 2 with one series. */
 function symbolic(symbols: readonly string[], references: readonly number[]): Buffer {
   const sample = timeSeriesCodec.encode({ labels: [], samples: [{ value: 1.5, timestamp: 2 }] });
-  const series = Buffer.concat([bytesField(1, Uint8Array.from(references)), sample]);
-  return Buffer.concat([bytesField(5, series), ...symbols.map((each) => bytesField(4, each))]);
+  const series = Buffer.concat([encodeBytesField(1, Uint8Array.from(references)), sample]);
+  return Buffer.concat([
+    encodeBytesField(5, series),
+    ...symbols.map((each) => encodeBytesField(4, each)),
+  ]);
 }
 
 async function read(bytes: Buffer, version: 1 | 2): Promise<readonly [string, number]> {
@@ -30,7 +33,7 @@ async function read(bytes: Buffer, version: 1 | 2): Promise<readonly [string, nu
 test("samplesToLineProtocol() makes a line of each sample", async () => {
   const lines = "up,__name__=up value=0 0\nup,__name__=up value=1 1\n";
   assert.deepEqual(await read(request("up", 2), 1), [lines, 0]);
-  assert.deepEqual(await read(bytesField(1, bytesField(4, "x")), 1), ["", 1]);
+  assert.deepEqual(await read(encodeBytesField(1, encodeBytesField(4, "x")), 1), ["", 1]);
 });
 
 test("samplesToLineProtocol() resolves version 2 labels in the symbol table", async () => {
@@ -45,7 +48,7 @@ test("samplesToLineProtocol() resolves version 2 labels in the symbol table", as
     Array.from({ length: 1000 }, () => 0),
   );
   assert.deepEqual(await read(long, 2), ["", 1]);
-  const many = Buffer.alloc(3_000_003, bytesField(4, "x"));
+  const many = Buffer.alloc(3_000_003, encodeBytesField(4, "x"));
   await assert.rejects(read(many, 2), hasCode("TOO_LARGE"));
 });
 

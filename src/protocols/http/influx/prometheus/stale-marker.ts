@@ -2,7 +2,12 @@
  * Encodes and detects Prometheus staleness markers: a NaN with a specific bit pattern that ends a
  * series. Markers are handled as bytes, because JavaScript may not preserve the bits of a NaN.
  */
-import { bytesField, varintSize, wireVarint, writeVarint } from "../../../../base/protobuf.ts";
+import {
+  encodeBytesField,
+  varintSize,
+  wireVarint,
+  writeVarint,
+} from "../../../../base/protobuf.ts";
 
 /** Field 1 of a Sample with the NaN 0x7ff0000000000002. */
 const staleValue = Buffer.from([0x09, 0x02, 0, 0, 0, 0, 0, 0xf0, 0x7f]);
@@ -13,7 +18,7 @@ const timestampTag = (2 << 3) | wireVarint;
 export function staleSample(timestamp: number): Buffer {
   const time = Buffer.alloc(1 + varintSize(timestamp));
   writeVarint(time, writeVarint(time, 0, timestampTag), timestamp);
-  return bytesField(samplesField, Buffer.concat([staleValue, time]));
+  return encodeBytesField(samplesField, Buffer.concat([staleValue, time]));
 }
 
 /** Returns whether an encoded Sample is a staleness marker. */

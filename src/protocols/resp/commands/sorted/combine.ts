@@ -2,13 +2,13 @@
 import type { KeyContext } from "../../../../models/keys/keys.ts";
 import type { SetOperation } from "../../../../models/keys/sets/sets.ts";
 import {
-  combined,
-  combineSorted,
+  combineUnordered,
+  combineSortedSets,
   readScoredSource,
 } from "../../../../models/keys/sorted/combine.ts";
-import type { Combination, ScoredSource } from "../../../../models/keys/sorted/combine.ts";
+import type { SortedSetCombination, ScoredSource } from "../../../../models/keys/sorted/combine.ts";
 import { parseScore } from "../../../../models/keys/sorted/scores.ts";
-import { storeSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
+import { storeSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { ReadView } from "../../../../store/base-tree.ts";
 import { numKeysSpec } from "../../command-keys.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
@@ -78,7 +78,7 @@ function reading(operation: SetOperation): CommandHandler {
   return ({ session }, args, reply) => {
     const sources = sourcesOf(session.view(), session.keys(), { name: `z${operation}`, args });
     const combination = withOptions({ operation, sources }, args, true);
-    writeScoredMembers(reply, combineSorted(combination), combination.withScores);
+    writeScoredMembers(reply, combineSortedSets(combination), combination.withScores);
   };
 }
 
@@ -89,8 +89,8 @@ function storing(operation: SetOperation): CommandHandler {
     const keys = session.keys();
     const size = session.write((tx) => {
       const sources = sourcesOf(tx, keys, { name, args });
-      const entries = combineSorted(withOptions({ operation, sources }, args, false));
-      return storeSorted(tx, keys, { key: keyAt(all, 0), entries, event: name });
+      const entries = combineSortedSets(withOptions({ operation, sources }, args, false));
+      return storeSortedSet(tx, keys, { key: keyAt(all, 0), entries, event: name });
     });
     reply.integer(size);
   };
@@ -99,7 +99,7 @@ function storing(operation: SetOperation): CommandHandler {
 function zintercard({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const sources = sourcesOf(session.view(), session.keys(), { name: "zintercard", args });
   const limit = cardinalityLimit(args, 1 + sources.length);
-  reply.integer(countUpTo(combined({ operation: "inter", sources }), limit));
+  reply.integer(countUpTo(combineUnordered({ operation: "inter", sources }), limit));
 }
 
 /** Opens the source keys. `args` must start with the number of keys. */
@@ -115,12 +115,12 @@ function sourcesOf(
 }
 
 function withOptions(
-  { operation, sources }: Combination,
+  { operation, sources }: SortedSetCombination,
   args: readonly Buffer[],
   allowsScores: boolean,
-): Combination & { readonly withScores: boolean } {
-  let weights: Combination["weights"];
-  let aggregate: Combination["aggregate"];
+): SortedSetCombination & { readonly withScores: boolean } {
+  let weights: SortedSetCombination["weights"];
+  let aggregate: SortedSetCombination["aggregate"];
   let withScores = false;
   for (let at = 1 + sources.length; at < args.length; at++) {
     if (allowsScores && isKeyword(args[at], "WITHSCORES")) withScores = true;

@@ -1,9 +1,9 @@
 /** Implements the commands on individual members of sorted sets. */
 import { notFloat } from "../../../../models/keys/key-error.ts";
 import { parseScore, scoreText } from "../../../../models/keys/sorted/scores.ts";
-import type { Scored } from "../../../../models/keys/sorted/sorted-set.ts";
-import { addToSorted, removeFromSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
-import type { SortedAdd } from "../../../../models/keys/sorted/sorted-sets.ts";
+import type { ScoredMember } from "../../../../models/keys/sorted/sorted-set.ts";
+import { addToSortedSet, removeFromSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
+import type { SortedSetAddRequest } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
@@ -113,13 +113,17 @@ function adding(implied: readonly AddOption[]): CommandHandler {
     }
     const add = addRequest(args, at, options);
     const keys = session.keys();
-    const { added, updated, score } = session.write((tx) => addToSorted(tx, keys, add));
+    const { added, updated, score } = session.write((tx) => addToSortedSet(tx, keys, add));
     if (add.increments === true) writeScore(reply, score);
     else reply.integer(options.includes("CH") ? added + updated : added);
   };
 }
 
-function addRequest(args: readonly Buffer[], from: number, options: AddOption[]): SortedAdd {
+function addRequest(
+  args: readonly Buffer[],
+  from: number,
+  options: AddOption[],
+): SortedSetAddRequest {
   const has = (option: AddOption): boolean => options.includes(option);
   const pairs = (args.length - from) / 2;
   if (pairs === 0 || !Number.isInteger(pairs)) throw syntaxError();
@@ -132,7 +136,7 @@ function addRequest(args: readonly Buffer[], from: number, options: AddOption[])
   if (has("INCR") && pairs > 1) {
     throw new ReplyError("ERR INCR option supports a single increment-element pair");
   }
-  const entries: Scored[] = [];
+  const entries: ScoredMember[] = [];
   for (let at = from; at < args.length; at += 2) {
     const score = parseScore(keyAt(args, at));
     if (Number.isNaN(score)) throw new ReplyError(notFloat);
@@ -150,7 +154,7 @@ function addRequest(args: readonly Buffer[], from: number, options: AddOption[])
 function zrem({ session }: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
   const keys = session.keys();
   const request = { key: keyAt(args, 0), members: keysFrom(args, 1) };
-  reply.integer(session.write((tx) => removeFromSorted(tx, keys, request)));
+  reply.integer(session.write((tx) => removeFromSortedSet(tx, keys, request)));
 }
 
 function zscore(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
@@ -190,7 +194,7 @@ function zrandmember(client: RespClient, args: readonly Buffer[], reply: ReplyWr
 }
 
 function zscan(client: RespClient, args: readonly Buffer[], reply: ReplyWriter): void {
-  const { cursor, items } = scanElements<Scored>(client, args, () => {
+  const { cursor, items } = scanElements<ScoredMember>(client, args, () => {
     const set = readSortedSetArgument(client, args);
     return (
       set && {

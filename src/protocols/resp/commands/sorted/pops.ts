@@ -1,9 +1,9 @@
 /** Implements the commands that pop members from sorted sets, including their blocking forms. */
 import type { Key } from "../../../../base/key.ts";
 import { keyTypes } from "../../../../models/keys/header.ts";
-import type { Scored } from "../../../../models/keys/sorted/sorted-set.ts";
-import { popFromSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
-import type { SortedPop } from "../../../../models/keys/sorted/sorted-sets.ts";
+import type { ScoredMember } from "../../../../models/keys/sorted/sorted-set.ts";
+import { popFromSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
+import type { SortedSetPopRequest } from "../../../../models/keys/sorted/sorted-sets.ts";
 import { numKeysSpec } from "../../command-keys.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { syntaxError } from "../../reply-error.ts";
@@ -63,16 +63,16 @@ export const sortedPopCommands = defineCommands(
 
 interface Popped {
   readonly key: Key;
-  readonly entries: readonly Scored[];
+  readonly entries: readonly ScoredMember[];
 }
 
-function popFrom({ session }: RespClient, request: SortedPop): Popped | undefined {
+function popFrom({ session }: RespClient, request: SortedSetPopRequest): Popped | undefined {
   const keys = session.keys();
-  const entries = session.write((tx) => popFromSorted(tx, keys, request));
+  const entries = session.write((tx) => popFromSortedSet(tx, keys, request));
   return entries.length === 0 ? undefined : { key: request.key, entries };
 }
 
-function pop(end: SortedPop["end"]): CommandHandler {
+function pop(end: SortedSetPopRequest["end"]): CommandHandler {
   return (client, args, reply) => {
     if (args.length > 2) throw syntaxError();
     const request = { key: keyAt(args, 0), end, count: parsePopCount(args) };
@@ -83,7 +83,7 @@ function pop(end: SortedPop["end"]): CommandHandler {
   };
 }
 
-function bpop(end: SortedPop["end"]): CommandHandler {
+function bpop(end: SortedSetPopRequest["end"]): CommandHandler {
   return (client, args, reply) => {
     return replyOrBlock(client, args, {
       keys: keysFrom(args.slice(0, -1), 0),
@@ -118,7 +118,7 @@ function multiPop(client: RespClient, args: readonly Buffer[], reply: ReplyWrite
   };
 }
 
-function endAt(args: readonly Buffer[], at: number): SortedPop["end"] {
+function endAt(args: readonly Buffer[], at: number): SortedSetPopRequest["end"] {
   if (isKeyword(args[at], "MIN")) return "min";
   if (isKeyword(args[at], "MAX")) return "max";
   throw syntaxError();

@@ -1,5 +1,5 @@
 /** Implements the commands on ranges of sorted sets. */
-import { placesOf } from "../../../../models/keys/sorted/ranges.ts";
+import { sortKeyRangeOf } from "../../../../models/keys/sorted/ranges.ts";
 import type {
   Bound,
   MemberBound,
@@ -9,10 +9,10 @@ import type {
 } from "../../../../models/keys/sorted/ranges.ts";
 import { parseDouble } from "../../../../models/keys/sorted/scores.ts";
 import {
-  readSorted,
+  readSortedSet,
   removeSortedRange,
   sortedRange,
-  storeSorted,
+  storeSortedSet,
 } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { ReplyError, syntaxError } from "../../reply-error.ts";
@@ -144,8 +144,8 @@ function zrangestore({ session }: RespClient, args: readonly Buffer[], reply: Re
   const query = queryOf(args.slice(1), { stores: true });
   const keys = session.keys();
   const size = session.write((tx) => {
-    const entries = sortedRange(readSorted(tx, keys, keyAt(args, 1)), query);
-    return storeSorted(tx, keys, { key: keyAt(args, 0), entries, event: "zrangestore" });
+    const entries = sortedRange(readSortedSet(tx, keys, keyAt(args, 1)), query);
+    return storeSortedSet(tx, keys, { key: keyAt(args, 0), entries, event: "zrangestore" });
   });
   reply.integer(size);
 }
@@ -154,7 +154,7 @@ function counting(by: ValueRange["by"]): CommandHandler {
   return (client, args, reply) => {
     const range = valueRangeOf(args, by, false);
     const set = readSortedSetArgument(client, args);
-    reply.integer(set?.countIn(placesOf(set, range)) ?? 0);
+    reply.integer(set?.countIn(sortKeyRangeOf(set, range)) ?? 0);
   };
 }
 

@@ -1,7 +1,7 @@
 /** Provides the helpers with which sorted set commands read their key and write scores. */
 import { scoreText } from "../../../../models/keys/sorted/scores.ts";
-import type { Scored, SortedSet } from "../../../../models/keys/sorted/sorted-set.ts";
-import { readSorted } from "../../../../models/keys/sorted/sorted-sets.ts";
+import type { ScoredMember, SortedSet } from "../../../../models/keys/sorted/sorted-set.ts";
+import { readSortedSet } from "../../../../models/keys/sorted/sorted-sets.ts";
 import type { RespClient } from "../../command.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
 import { keyAt } from "../arguments.ts";
@@ -11,7 +11,7 @@ export function readSortedSetArgument(
   { session }: RespClient,
   args: readonly Buffer[],
 ): SortedSet | undefined {
-  return readSorted(session.view(), session.keys(), keyAt(args, 0));
+  return readSortedSet(session.view(), session.keys(), keyAt(args, 0));
 }
 
 export function writeScore(reply: ReplyWriter, score: number | undefined): void {
@@ -20,7 +20,7 @@ export function writeScore(reply: ReplyWriter, score: number | undefined): void 
 }
 
 /** Writes a member and its score as two separate elements. */
-export function writeScoredMember(reply: ReplyWriter, { member, score }: Scored): void {
+export function writeScoredMember(reply: ReplyWriter, { member, score }: ScoredMember): void {
   reply.binary(member);
   writeScore(reply, score);
 }
@@ -28,7 +28,7 @@ export function writeScoredMember(reply: ReplyWriter, { member, score }: Scored)
 /** Writes members and, optionally, scores. RESP3 nests each pair, while RESP2 uses a flat array. */
 export function writeScoredMembers(
   reply: ReplyWriter,
-  entries: readonly Scored[],
+  entries: readonly ScoredMember[],
   withScores: boolean,
 ): void {
   const isPaired = withScores && reply.version === 3;

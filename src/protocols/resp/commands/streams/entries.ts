@@ -4,12 +4,12 @@ import {
   addEntry,
   deleteEntries,
   setStreamId,
-  tooSmall,
+  xsetidTooSmallError,
   trimStream,
 } from "../../../../models/keys/streams/entries.ts";
-import { idText, lowestId, parsePart } from "../../../../models/keys/streams/stream-id.ts";
+import { idText, lowestId, parseIdPart } from "../../../../models/keys/streams/stream-id.ts";
 import { BLOCK_ENTRIES, BLOCK_ENTRIES_MAX } from "../../../../models/keys/streams/stream.ts";
-import type { Trim } from "../../../../models/keys/streams/stream.ts";
+import type { StreamTrimOptions } from "../../../../models/keys/streams/stream.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
 import { arityError, ReplyError, syntaxError } from "../../reply-error.ts";
 import type { ReplyWriter } from "../../reply-writer.ts";
@@ -97,7 +97,7 @@ function newIdAt(args: readonly Buffer[], at: number): Key | undefined {
   const text = keyAt(args, at);
   if (text === "*") return undefined;
   return text.endsWith("-*")
-    ? (parsePart(text.slice(0, -2)) ?? throwInvalidStreamId())
+    ? (parseIdPart(text.slice(0, -2)) ?? throwInvalidStreamId())
     : streamIdAt(args, at);
 }
 
@@ -113,7 +113,7 @@ function xtrim(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
 }
 
 interface Options {
-  readonly rule: Omit<Trim, "limit"> | undefined;
+  readonly rule: Omit<StreamTrimOptions, "limit"> | undefined;
   readonly limit: number | undefined;
   readonly onlyIfExists: boolean;
   /** The index of the first argument after the options. */
@@ -140,7 +140,7 @@ function parseOptions(args: readonly Buffer[]): Options {
   }
 }
 
-function trimOf({ rule, limit }: Options, blockEntries: number): Trim | undefined {
+function trimOf({ rule, limit }: Options, blockEntries: number): StreamTrimOptions | undefined {
   if (limit !== undefined && rule?.isApproximate !== true) {
     const needed = rule || limit === 0 ? "the special ~ option" : "specifying a trimming strategy";
     throw misuse(`LIMIT cannot be used without ${needed}`);
@@ -200,7 +200,7 @@ function xsetid({ session }: RespClient, args: readonly Buffer[], reply: ReplyWr
       if (entriesAdded < 0) throw new ReplyError("ERR entries_added must be positive");
     } else if (isKeyword(word, "MAXDELETEDID")) {
       maxDeletedId = streamIdAt(args, at + 1);
-      if (id < maxDeletedId) throw tooSmall("ID", "the provided max_deleted_entry_id");
+      if (id < maxDeletedId) throw xsetidTooSmallError("ID", "the provided max_deleted_entry_id");
     } else throw syntaxError();
   }
   const keys = session.keys();

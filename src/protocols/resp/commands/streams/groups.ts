@@ -1,6 +1,6 @@
 /** Implements XGROUP, which manages consumer groups and their consumers. */
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
-import { UNKNOWN } from "../../../../models/keys/streams/deliveries.ts";
+import { ENTRIES_READ_UNKNOWN } from "../../../../models/keys/streams/deliveries.ts";
 import { Stream } from "../../../../models/keys/streams/stream.ts";
 import type { Transaction } from "../../../../shard/transaction.ts";
 import type { CommandHandler, RespClient } from "../../command.ts";
@@ -115,11 +115,11 @@ function setId(client: RespClient, args: readonly Buffer[], reply: ReplyWriter):
 }
 
 function parseOptions(args: readonly Buffer[], name: "create" | "setid") {
-  const options = { makesStream: false, entriesRead: UNKNOWN };
+  const options = { makesStream: false, entriesRead: ENTRIES_READ_UNKNOWN };
   for (let at = 3; at < args.length; at++) {
     if (isKeyword(args[at], "ENTRIESREAD") && at + 1 < args.length) {
       options.entriesRead = cappedIntegerAt(args, ++at);
-      if (options.entriesRead < UNKNOWN) {
+      if (options.entriesRead < ENTRIES_READ_UNKNOWN) {
         throw new ReplyError("ERR value for ENTRIESREAD must be positive or -1");
       }
     } else if (name === "create" && isKeyword(args[at], "MKSTREAM")) options.makesStream = true;

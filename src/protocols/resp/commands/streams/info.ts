@@ -3,7 +3,11 @@ import { keyToBytes } from "../../../../base/key.ts";
 import type { Key } from "../../../../base/key.ts";
 import { noSuchKey } from "../../../../models/keys/key-error.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
-import { lagOf, listPending, UNKNOWN } from "../../../../models/keys/streams/deliveries.ts";
+import {
+  lagOf,
+  listPending,
+  ENTRIES_READ_UNKNOWN,
+} from "../../../../models/keys/streams/deliveries.ts";
 import { allIds, idText } from "../../../../models/keys/streams/stream-id.ts";
 import { BLOCK_ENTRIES } from "../../../../models/keys/streams/stream.ts";
 import type { Stream } from "../../../../models/keys/streams/stream.ts";
@@ -107,7 +111,7 @@ function positionInfo(group: ConsumerGroup): ReplyFields {
   const { lastId, entriesRead } = group.state;
   return {
     "last-delivered-id": idText(lastId),
-    "entries-read": entriesRead === UNKNOWN ? null : entriesRead,
+    "entries-read": entriesRead === ENTRIES_READ_UNKNOWN ? null : entriesRead,
     lag: lagOf(group),
   };
 }

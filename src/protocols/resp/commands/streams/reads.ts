@@ -5,7 +5,7 @@ import { headerType, keyTypes } from "../../../../models/keys/header.ts";
 import { findHeader } from "../../../../models/keys/keys.ts";
 import { ResultLimit } from "../../../../models/keys/result-limit.ts";
 import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts";
-import { deliverAgain, deliverNew } from "../../../../models/keys/streams/deliveries.ts";
+import { redeliverPending, deliverNewEntries } from "../../../../models/keys/streams/deliveries.ts";
 import { highestId, lowestId } from "../../../../models/keys/streams/stream-id.ts";
 import { Stream } from "../../../../models/keys/streams/stream.ts";
 import type { StreamEntry } from "../../../../models/keys/streams/stream.ts";
@@ -186,8 +186,9 @@ function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWri
       );
       if (isKeyword(args[at], "$")) throw new ReplyError(errors.lastInGroup);
       const after = isKeyword(args[at], ">") ? highestId : streamIdAt(args, at);
-      if (after !== highestId) return { key, entries: deliverAgain(tx, group, { ...read, after }) };
-      const entries = deliverNew(tx, group, read);
+      if (after !== highestId)
+        return { key, entries: redeliverPending(tx, group, { ...read, after }) };
+      const entries = deliverNewEntries(tx, group, read);
       return entries.length === 0 ? [] : { key, entries };
     });
   });
@@ -203,7 +204,7 @@ function xreadgroup(client: RespClient, args: readonly Buffer[], reply: ReplyWri
       const entries = changeStream(client, key, (tx, stream) => {
         const group = stream && ConsumerGroup.find(stream, keyFromBytes(name));
         if (group === undefined) throw new ReplyError(errors.groupRemoved);
-        return deliverNew(tx, group, { ...read, count: options.count || WAITED_COUNT });
+        return deliverNewEntries(tx, group, { ...read, count: options.count || WAITED_COUNT });
       });
       return entries.length === 0 ? undefined : [{ key, entries }];
     },

@@ -5,10 +5,10 @@ import { ConsumerGroup } from "../../../../models/keys/streams/consumer-group.ts
 import {
   adjacentId,
   highestId,
-  highestPart,
+  highestIdPart,
   idText,
   lowestId,
-  lowestPart,
+  lowestIdPart,
   parseId,
 } from "../../../../models/keys/streams/stream-id.ts";
 import type { StreamId } from "../../../../models/keys/streams/stream-id.ts";
@@ -33,7 +33,7 @@ export function streamIdsFrom(args: readonly Buffer[], from: number): StreamId[]
 }
 
 /** Parses a stream id, "-" for the lowest id, or "+" for the highest id. */
-export function parseIdOrExtreme(text: string, sequence = lowestPart): StreamId {
+export function parseIdOrExtreme(text: string, sequence = lowestIdPart): StreamId {
   if (text === "-") return lowestId;
   return text === "+" ? highestId : (parseId(text, sequence) ?? throwInvalidStreamId());
 }
@@ -41,7 +41,7 @@ export function parseIdOrExtreme(text: string, sequence = lowestPart): StreamId 
 /** Parses a range bound into an inclusive id. A leading "(" makes the given id exclusive. */
 export function rangeBoundAt(args: readonly Buffer[], at: number, side: "start" | "end"): StreamId {
   const text = keyAt(args, at);
-  const sequence = side === "start" ? lowestPart : highestPart;
+  const sequence = side === "start" ? lowestIdPart : highestIdPart;
   if (!text.startsWith("(")) return parseIdOrExtreme(text, sequence);
   const id = adjacentId(
     parseId(text.slice(1), sequence) ?? throwInvalidStreamId(),
