@@ -18,11 +18,11 @@
  * Forwarding, transactions and moving are measured by the code of `cronosdb bench shards`.
  */
 import { parseArgs } from "node:util";
-import { forwardingCost } from "../src/cli/bench/forwarding-cost.ts";
-import type { Cost, ForwardingCost } from "../src/cli/bench/forwarding-cost.ts";
-import type { Addresses } from "../src/cli/bench/own-server.ts";
-import { whenAtRest } from "../src/cli/bench/shard-layout.ts";
-import { KEYS, transactions } from "../src/cli/bench/shard-loads.ts";
+import { measureForwardingCost } from "../src/cli/bench/forwarding-cost.ts";
+import type { CommandCpuCost, ForwardingCost } from "../src/cli/bench/forwarding-cost.ts";
+import type { BenchServerAddresses } from "../src/cli/bench/own-server.ts";
+import { waitForStableShards } from "../src/cli/bench/shard-layout.ts";
+import { BENCH_KEY_COUNT, transactionWorkload } from "../src/cli/bench/shard-loads.ts";
 import { moveUnderLoad } from "../src/cli/bench/shard-move.ts";
 import type { ServerProcess } from "../test/support/server-process.ts";
 import { checkoutAt, thisCheckout } from "./support/checkout.ts";
@@ -75,7 +75,7 @@ export async function benchProcesses(options: ProcessesOptions): Promise<Process
   const part = <T>(name: Part, measure: () => Promise<T>) => {
     return only.includes(name) ? measure() : undefined;
   };
-  const rounds = async <T>(measure: (server: Addresses) => Promise<T>): Promise<T[]> => {
+  const rounds = async <T>(measure: (server: BenchServerAddresses) => Promise<T>): Promise<T[]> => {
     const all: T[] = [];
     for (let run = 0; run < runs; run++) all.push(await ofPair(measure));
     return all;
@@ -87,10 +87,10 @@ export async function benchProcesses(options: ProcessesOptions): Promise<Process
     series: await part("series", () => onShares(options, spreadLoad)),
     documents: await part("documents", () => onShares(options, dividedLoad)),
     forwarding: await part("forwarding", async () => {
-      return medianCosts(await rounds((server) => forwardingCost(server, timing)));
+      return medianCosts(await rounds((server) => measureForwardingCost(server, timing)));
     }),
     transactions: await part("transactions", async () => {
-      return median(await rounds((server) => transactions(server, timing)));
+      return median(await rounds((server) => transactionWorkload(server, timing)));
     }),
     moving: await part("moving", () => ofPair((each) => moveUnderLoad(each, MOVED_BYTES * scale))),
     oneShard: await part("one-shard", async () => {
@@ -106,7 +106,7 @@ async function onShares(options: ProcessesOptions, load: typeof spreadLoad): Pro
     for (const [count, rounds] of all) {
       const quotas = new CpuQuotas();
       const measure = async (server: ServerProcess): Promise<Figures> => {
-        if (count > 1) await whenAtRest(addressesOf(server));
+        if (count > 1) await waitForStableShards(addressesOf(server));
         const pids = count === 1 ? [server.pid] : server.shards.map(({ pid }) => pid);
         const limit = (): boolean => {
           return pids.every((pid) => quotas.limit(pid, SHARE)) || options.isQuotaOptional === true;
@@ -125,7 +125,7 @@ async function setLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures
   const requests = Math.ceil(100_000 * load.pids.length * load.scale);
   const sets = async (port: number, isCluster = false): Promise<number> => {
     const command = isCluster ? ["--cluster", "SET", `{tag}${anyKey}`] : ["SET", anyKey];
-    const asked = { command: [...command, anyValue], depth: 64, requests, keys: KEYS };
+    const asked = { command: [...command, anyValue], depth: 64, requests, keys: BENCH_KEY_COUNT };
     return (await runRedisBenchmark({ port, pid: server.pid }, asked))["perSecond"] ?? 0;
   };
   // Warm up the JIT compiler before the quota applies.
@@ -138,17 +138,17 @@ async function setLoad(server: ServerProcess, load: SpreadLoad): Promise<Figures
 
 /** Returns the run with the median ratio, so that both of its times come from the same run. */
 function medianCosts(runs: readonly ForwardingCost[]): ForwardingCost {
-  const ratio = ({ directUs, forwardedUs }: Cost): number => forwardedUs / directUs;
-  const middle = (name: keyof ForwardingCost): Cost | null => {
+  const ratio = ({ directUs, forwardedUs }: CommandCpuCost): number => forwardedUs / directUs;
+  const middle = (name: keyof ForwardingCost): CommandCpuCost | null => {
     const costs = runs.flatMap((run) => run[name] ?? []).sort((a, b) => ratio(a) - ratio(b));
     return costs[Math.floor(costs.length / 2)] ?? null;
   };
   return { SET: middle("SET"), GET: middle("GET") };
 }
 
-function ofPair<T>(use: (server: Addresses) => Promise<T>): Promise<T> {
+function ofPair<T>(use: (server: BenchServerAddresses) => Promise<T>): Promise<T> {
   return served(2, async (server) => {
-    await whenAtRest(addressesOf(server));
+    await waitForStableShards(addressesOf(server));
     return use(addressesOf(server));
   });
 }

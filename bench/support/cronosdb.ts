@@ -8,7 +8,7 @@ import { join } from "node:path";
 import { must } from "../../src/base/assert.ts";
 import type { BenchOptions, BenchProfile } from "../../src/cli/bench/bench-options.ts";
 import type { BenchResult } from "../../src/cli/bench/bench-result.ts";
-import type { Addresses } from "../../src/cli/bench/own-server.ts";
+import type { BenchServerAddresses } from "../../src/cli/bench/own-server.ts";
 import { ServerProcess, runCommand } from "../../test/support/server-process.ts";
 import { serverProgram, thisCheckout } from "./checkout.ts";
 import type { Figures } from "./figures.ts";
@@ -63,7 +63,7 @@ export function withServer<T>(
 }
 
 /** Returns the server's addresses in the form that the `cronosdb bench shards` workloads take. */
-export function addressesOf({ ready }: ServerProcess): Addresses {
+export function addressesOf({ ready }: ServerProcess): BenchServerAddresses {
   return { grpc: must(ready.grpc), http: must(ready.http), resp: must(ready.resp) };
 }
 

@@ -1,7 +1,7 @@
 /** Fills a server with data of each kind, as its usual clients would. */
 import { RespLink } from "../../src/cli/transfer/resp-link.ts";
-import { ask } from "../../src/cli/transfer/series-schema.ts";
-import { ServerLink } from "../../src/cli/transfer/server-link.ts";
+import { runInfluxQuery } from "../../src/cli/transfer/series-schema.ts";
+import { TransferHttpClient } from "../../src/cli/transfer/server-link.ts";
 import { connect } from "../../src/client/connect.ts";
 import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import type { ServerProcess } from "../../test/support/server-process.ts";
@@ -26,7 +26,7 @@ export const fills: Record<DataKind, (server: ServerProcess, count: number) => P
   keys: (server, count) => setKeys(server, { count, bytes: 100 }),
   /** Inserts documents of about 400 bytes. */
   async documents(server, count) {
-    const link = new ServerLink({ server: server.url("") });
+    const link = new TransferHttpClient({ server: server.url("") });
     const random = new SeededRandom(1);
     const headers = { "content-type": "application/x-ndjson" };
     for (const batch of batches(count)) {
@@ -66,8 +66,8 @@ export async function writePoints(
   server: ServerProcess,
   bodies: IterableIterator<Buffer>,
 ): Promise<void> {
-  const link = new ServerLink({ server: server.url("") });
-  await ask(link, "CREATE DATABASE d");
+  const link = new TransferHttpClient({ server: server.url("") });
+  await runInfluxQuery(link, "CREATE DATABASE d");
   const write = async (): Promise<void> => {
     for (const body of bodies) await link.text("/write", { query: { db: "d" }, body });
   };

@@ -1,5 +1,5 @@
 /** Compares a single-shard server with another checkout, which may predate sharding. */
-import { shardLoads } from "../../src/cli/bench/shard-loads.ts";
+import { shardWorkloads } from "../../src/cli/bench/shard-loads.ts";
 import { thisCheckout } from "./checkout.ts";
 import type { Checkout } from "./checkout.ts";
 import { addressesOf, withServer } from "./cronosdb.ts";
@@ -36,7 +36,7 @@ export async function oneShardBeside(
   const timing = { warmUpMs: MEASURED_MS * scale, durationMs: MEASURED_MS * scale };
   const measure = async (checkout: Checkout): Promise<Figures> => {
     const figures: Record<string, number> = {};
-    for (const { title, load } of shardLoads) {
+    for (const { title, load } of shardWorkloads) {
       // Use a new server, or the faster checkout would be slowed by its extra rows from earlier
       // loads.
       figures[title] = await withServer((server) => {

@@ -1,8 +1,8 @@
 /** Formats the results and targets of bench/processes.ts. Skipped rows explain what they need. */
-import { FORWARDED_DEPTH, shownCost } from "../../src/cli/bench/forwarding-cost.ts";
+import { FORWARDING_PIPELINE_DEPTH, formatCpuCost } from "../../src/cli/bench/forwarding-cost.ts";
 import type { ForwardingCost } from "../../src/cli/bench/forwarding-cost.ts";
-import { moveRows } from "../../src/cli/bench/shard-move.ts";
-import type { MoveFigures } from "../../src/cli/bench/shard-move.ts";
+import { moveResultRows } from "../../src/cli/bench/shard-move.ts";
+import type { MoveStatistics } from "../../src/cli/bench/shard-move.ts";
 import { formatFigure } from "./figures.ts";
 import type { Figures } from "./figures.ts";
 import type { OneShardFigures } from "./one-shard.ts";
@@ -33,7 +33,7 @@ export interface ProcessesFigures {
   readonly documents?: ByProcesses | undefined;
   readonly forwarding?: ForwardingCost | undefined;
   readonly transactions?: number | undefined;
-  readonly moving?: MoveFigures | undefined;
+  readonly moving?: MoveStatistics | undefined;
   /** The single-shard comparison, or null if there is no checkout to compare with. */
   readonly oneShard?: OneShardFigures | null | undefined;
 }
@@ -42,9 +42,13 @@ export function formatProcesses(result: ProcessesFigures): string {
   const { forwarding, transactions, moving, oneShard } = result;
   const setTitles = { shared: "SET/s at the shared port", routed: "SET/s as a Redis Cluster" };
   const costs = Object.entries(forwarding ?? {}).map(([name, cost]) => {
-    return [`processor time of a ${name} at depth ${FORWARDED_DEPTH}`, shownCost(cost), "≤ 1.3 ×"];
+    return [
+      `processor time of a ${name} at depth ${FORWARDING_PIPELINE_DEPTH}`,
+      formatCpuCost(cost),
+      "≤ 1.3 ×",
+    ];
   });
-  const moved = moving === undefined ? [] : moveRows(moving);
+  const moved = moving === undefined ? [] : moveResultRows(moving);
   return markdownTable([
     ["", "result", "target"],
     ...shareRows(result.sets, setTitles),

@@ -3,7 +3,7 @@ import { SeededRandom } from "../../src/ports/seeded-random.ts";
 import { must } from "../../src/base/assert.ts";
 import { benchOptions } from "../../src/cli/bench/bench-options.ts";
 import { runBench } from "../../src/cli/bench/run-bench.ts";
-import { spreadTopics } from "../../src/cli/bench/shard-loads.ts";
+import { distributeTopics } from "../../src/cli/bench/shard-loads.ts";
 import type { ServerProcess } from "../../test/support/server-process.ts";
 import type { Figures } from "./figures.ts";
 import { cpuMs } from "./process-usage.ts";
@@ -50,7 +50,7 @@ export async function publishLoad(server: ServerProcess, load: SpreadLoad): Prom
       if (seconds > warmingS) marks.push({ ...progress, used: cpu() });
     },
   });
-  await Promise.all([running, spreadTopics({ http: must(server.ready.http) }, 12, running)]);
+  await Promise.all([running, distributeTopics({ http: must(server.ready.http) }, 12, running)]);
   const first = marks[0];
   const last = marks[measuredS] ?? marks.at(-1);
   if (!isLimited || first === undefined || last === undefined) return {};

@@ -1,9 +1,9 @@
 /** Defines `cronosdb backup`, which copies a database even while it is being written to. */
 import { Command } from "commander";
 import { exitCodes } from "../server/exit-codes.ts";
-import type { FileBackup } from "./backup/make-backup.ts";
+import type { FileBackupOptions } from "./backup/make-backup.ts";
 import { reportDataError } from "./data-error.ts";
-import { shownTarget } from "./http-target.ts";
+import { urlWithoutCredentials } from "./http-target.ts";
 import { tuneForBulk } from "./tune-for-bulk.ts";
 
 const help = `
@@ -28,13 +28,17 @@ export function backupCommand(): Command {
     });
 }
 
-async function backup({ from, to, since }: FileBackup): Promise<number> {
-  const [{ isFile }, { makeBackup, makeCopy }, { megabytes }] = await Promise.all([
+async function backup({ from, to, since }: FileBackupOptions): Promise<number> {
+  const [
+    { isSingleFileBackup: isFile },
+    { backupToFile: makeBackup, backupToDirectory: makeCopy },
+    { formatMegabytes: megabytes },
+  ] = await Promise.all([
     import("./backup/backup-kind.ts"),
     import("./backup/make-backup.ts"),
     import("./backup/progress.ts"),
   ]);
-  const source = shownTarget(from);
+  const source = urlWithoutCredentials(from);
   try {
     if (since !== undefined || (await isFile(from, to))) {
       const { bytes, last } = await makeBackup({ from, to, since });

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { benchProfiles } from "./bench/bench-options.ts";
-import { benchCommand, overridesOf } from "./bench-command.ts";
+import { benchCommand, benchOverridesFromFlags } from "./bench-command.ts";
 
 /** Returns the options that the command would run with. */
 function parse(args: readonly string[]): Readonly<Record<string, unknown>> {
   const command = benchCommand().action(() => {});
   command.configureOutput({ writeErr: () => {} });
   command.parse(args, { from: "user" });
-  return overridesOf(command.opts());
+  return benchOverridesFromFlags(command.opts());
 }
 
 test("benchCommand() overrides options of the workload, with units", () => {

@@ -8,9 +8,9 @@ import { parseDuration, parseSize } from "../server/config/units.ts";
 import { exitCodes } from "../server/exit-codes.ts";
 import type { BenchOptions, BenchProfile } from "./bench/bench-options.ts";
 import { benchOptions, benchProfiles } from "./bench/bench-options.ts";
-import { formatProgress, formatResult, isClean } from "./bench/bench-result.ts";
-import { measurements } from "./bench/measurements.ts";
-import type { Measurement } from "./bench/measurements.ts";
+import { formatProgress, formatResult, isCleanRun } from "./bench/bench-result.ts";
+import { measurementNames } from "./bench/measurements.ts";
+import type { MeasurementName } from "./bench/measurements.ts";
 
 const SHARDS_DURATION_MS = 5_000;
 const SHARDS_WARM_UP_MS = 5_000;
@@ -45,14 +45,16 @@ export function benchCommand(): Command {
   for (const each of Object.values(overrides)) command.addOption(each);
   command.addCommand(shardsCommand());
   return command.action(async (profile: BenchProfile, given: Readonly<Record<string, unknown>>) => {
-    process.exit(await bench(benchOptions(profile, overridesOf(given)), given["json"] === true));
+    process.exit(
+      await bench(benchOptions(profile, benchOverridesFromFlags(given)), given["json"] === true),
+    );
   });
 }
 
 interface ShardsFlags {
   readonly processes: readonly number[];
   readonly dataDir: string;
-  readonly only?: readonly Measurement[];
+  readonly only?: readonly MeasurementName[];
   readonly warmUp?: number;
   readonly moveSize?: number;
   /** `duration` and `json` are inherited from the parent command, `bench`. */
@@ -65,7 +67,7 @@ function shardsCommand(): Command {
     .description("Start servers with different numbers of shards and compare them")
     .option("--processes <numbers>", "Shard counts for the throughput test", countsOf, [1, 2, 4])
     .option("--data-dir <directory>", "Directory for the servers' temporary data", tmpdir())
-    .option("--only <names>", `Tests to run: ${measurements.join(", ")}`, measurementsOf)
+    .option("--only <names>", `Tests to run: ${measurementNames.join(", ")}`, measurementsOf)
     .addOption(option("--warm-up <duration>", "Warm-up time (default 5s)", parseDuration))
     .addOption(option("--move-size <size>", "Size of the moved shard (default 64MB)", movedBytesOf))
     .addHelpText("after", "\nAlso accepts --duration (per test, default 5s) and --json.")
@@ -82,7 +84,8 @@ function shardsCommand(): Command {
 }
 
 async function benchShards(flags: ShardsFlags): Promise<number> {
-  const { compareShards, shownComparison } = await import("./bench/compare-shards.ts");
+  const { compareShards, formatShardComparison: shownComparison } =
+    await import("./bench/compare-shards.ts");
   // Calling process.exit() runs the exit handlers, which stop the servers and remove their data.
   const exit = (): never => process.exit(exitCodes.fault);
   process.on("SIGINT", exit).on("SIGTERM", exit);
@@ -94,7 +97,7 @@ async function benchShards(flags: ShardsFlags): Promise<number> {
       program: process.argv[1] ?? "",
       parent: flags.dataDir,
       counts: flags.processes,
-      only: flags.only ?? measurements,
+      only: flags.only ?? measurementNames,
       movedBytes: flags.moveSize ?? MOVED_BYTES,
       warmUpMs: flags.warmUp ?? SHARDS_WARM_UP_MS,
       durationMs: flags.duration ?? SHARDS_DURATION_MS,
@@ -114,11 +117,11 @@ function countsOf(text: string): number[] {
   throw new InvalidArgumentError(`Use numbers from 1 to ${SHARDS_MAX}, as in 1,2,4.`);
 }
 
-function measurementsOf(text: string): Measurement[] {
+function measurementsOf(text: string): MeasurementName[] {
   return text.split(",").map((name) => {
-    const known = measurements.find((each) => each === name.trim());
+    const known = measurementNames.find((each) => each === name.trim());
     if (known !== undefined) return known;
-    throw new InvalidArgumentError(`Use some of ${measurements.join(",")}.`);
+    throw new InvalidArgumentError(`Use some of ${measurementNames.join(",")}.`);
   });
 }
 
@@ -136,7 +139,7 @@ async function bench(options: BenchOptions, isJson: boolean): Promise<number> {
       progress: (progress) => void process.stderr.write(`${formatProgress(progress)}\n`),
     });
     process.stdout.write(`${isJson ? JSON.stringify(result) : formatResult(result)}\n`);
-    return isClean(result) ? exitCodes.ok : exitCodes.fault;
+    return isCleanRun(result) ? exitCodes.ok : exitCodes.fault;
   } catch (error) {
     process.stderr.write(`cronosdb: ${toCronosError(error).message}\n`);
     return exitCodes.fault;
@@ -144,7 +147,9 @@ async function bench(options: BenchOptions, isJson: boolean): Promise<number> {
 }
 
 /** Converts the parsed flags to overrides of the workload's options. */
-export function overridesOf(given: Readonly<Record<string, unknown>>): Partial<BenchOptions> {
+export function benchOverridesFromFlags(
+  given: Readonly<Record<string, unknown>>,
+): Partial<BenchOptions> {
   const { address, keepTopic } = given;
   const numbers = Object.entries(overrides).flatMap(([name, each]) => {
     const value = given[each.attributeName()];

@@ -12,7 +12,7 @@ const BODY_CHARS_MAX = 500;
 const loopbackOf: Readonly<Record<string, string>> = { "0.0.0.0": "127.0.0.1", "::": "::1" };
 
 /** Paths of PEM files. */
-export interface ClientFiles {
+export interface ClientCertificateFiles {
   readonly cert: string | undefined;
   readonly key: string | undefined;
 }
@@ -20,7 +20,7 @@ export interface ClientFiles {
 /** Rejects with the reason unless the server is ready. */
 export async function checkReadiness(
   listening: ListenAddress | "off",
-  { cert, key }: ClientFiles,
+  { cert, key }: ClientCertificateFiles,
 ): Promise<void> {
   if (listening === "off") {
     throw new CronosError("INVALID_ARGUMENT", "Cannot check the server: --http-addr is off");

@@ -8,10 +8,10 @@ import { exitCodes } from "../server/exit-codes.ts";
 import type { ShardAction } from "./cluster/remote-shards.ts";
 import { addSettingFlags } from "./setting-flags.ts";
 
-const anyNode = "http://127.0.0.1:8080";
+const defaultNodeUrl = "http://127.0.0.1:8080";
 const urlHelp = `
 <url> is the HTTP URL of any node, with credentials if the server requires them:
-http://user:password@host:8080. Default: CRONOS_URL or ${anyNode}`;
+http://user:password@host:8080. Default: CRONOS_URL or ${defaultNodeUrl}`;
 
 export function clusterCommand(): Command {
   return new Command("cluster")
@@ -71,7 +71,7 @@ function changeCommand(action: ShardAction, description: string): Command {
     .description(description)
     .option("--no-wait", "Return once the change has begun; it continues in the background")
     .action(
-      exiting(async (given: string | undefined, { wait, ...wanted }: { wait: boolean }) => {
+      withErrorExit(async (given: string | undefined, { wait, ...wanted }: { wait: boolean }) => {
         const remote = await import("./cluster/remote-shards.ts");
         const url = urlOf(given);
         const change = () => remote.changeShards(url, action, wanted);
@@ -79,10 +79,10 @@ function changeCommand(action: ShardAction, description: string): Command {
         const clock = new RealClock();
         const waiting = { read: () => remote.readShards(url), clock, tell, again: change };
         const isOfOne = "topic" in wanted || "bucket" in wanted;
-        const moved = isOfOne ? remote.whenTopicMoved : remote.whenMoved;
+        const moved = isOfOne ? remote.waitForTopicMove : remote.waitForMoves;
         const begun = await change();
         const status = wait ? await moved(waiting) : begun;
-        process.stdout.write(`${remote.shownShards(status)}\n`);
+        process.stdout.write(`${remote.formatShardsStatus(status)}\n`);
         const isFailed = isOfOne && !status.isMoving && status.problem !== undefined;
         if (isFailed) throw new CronosError("UNAVAILABLE", status.problem);
       }),
@@ -104,7 +104,7 @@ function tryCommand(): Command {
     .addHelpText("after", "\nRequires nats-server. All data is deleted on exit.")
     .exitOverride()
     .action(
-      exiting(async (given: Readonly<Record<string, string>>) => {
+      withErrorExit(async (given: Readonly<Record<string, string>>) => {
         const { tryCluster } = await import("./cluster/try-cluster.ts");
         const { grpcPort, httpPort, respPort, clusterName } = given;
         const ports = { grpc: Number(grpcPort), http: Number(httpPort), resp: Number(respPort) };
@@ -127,8 +127,8 @@ function statusCommand(): Command {
     .description("Show the leader, the replication lag of the followers, and the shards")
     .option("--json", "Print the status as JSON")
     .action(
-      exiting(async (url: string | undefined, { json }: { readonly json?: boolean }) => {
-        const { readStatus, shownStatus } = await import("./cluster/read-status.ts");
+      withErrorExit(async (url: string | undefined, { json }: { readonly json?: boolean }) => {
+        const { readStatus, formatStatus: shownStatus } = await import("./cluster/read-status.ts");
         const status = await readStatus(urlOf(url));
         const all = { ...status.cluster, ...status.shards };
         process.stdout.write(`${json === true ? JSON.stringify(all) : shownStatus(status)}\n`);
@@ -143,7 +143,7 @@ function transferCommand(): Command {
     .description("Transfer leadership to another node, for example before restarting the leader")
     .option("--to <node>", "--node-id of the new leader; default: the most up-to-date follower")
     .action(
-      exiting(async (url: string | undefined, { to }: { readonly to?: string }) => {
+      withErrorExit(async (url: string | undefined, { to }: { readonly to?: string }) => {
         const { transferLeadership } = await import("./cluster/remote-cluster.ts");
         process.stdout.write(`${await transferLeadership(urlOf(url), to)} leads\n`);
       }),
@@ -154,7 +154,7 @@ function verifyCommand(): Command {
   return remoteCommand("verify")
     .description("Check that all nodes have the same data, while the cluster stays online")
     .action(
-      exiting(async (url: string | undefined) => {
+      withErrorExit(async (url: string | undefined) => {
         const { verifyCluster } = await import("./cluster/remote-cluster.ts");
         const { text, isEqual } = await verifyCluster(urlOf(url));
         process.stdout.write(`${text}\n`);
@@ -174,7 +174,7 @@ function rebuildCommand(): Command {
     option.hideHelp(!/^(?:yes|config|data-dir|node-id|cluster)/.test(option.name()));
   }
   return command.action(
-    exiting(async ({ yes, ...options }: Record<string, unknown>) => {
+    withErrorExit(async ({ yes, ...options }: Record<string, unknown>) => {
       const { serverConfig } = await import("../server/config/server-config.ts");
       const { rebuildCluster } = await import("./cluster/rebuild-cluster.ts");
       const config = serverConfig(readSettings(sourcesOf(options)).values);
@@ -192,11 +192,11 @@ function remoteCommand(name: string): Command {
 }
 
 function urlOf(given: string | undefined): string {
-  return given ?? process.env["CRONOS_URL"] ?? anyNode;
+  return given ?? process.env["CRONOS_URL"] ?? defaultNodeUrl;
 }
 
 /** Wraps an action so that its error becomes a message and the exit status. */
-function exiting<Args extends unknown[]>(action: (...args: Args) => Promise<void>) {
+function withErrorExit<Args extends unknown[]>(action: (...args: Args) => Promise<void>) {
   return (...args: Args) =>
     action(...args).catch((error: unknown) => {
       process.stderr.write(`cronosdb: ${toCronosError(error).message}\n`);

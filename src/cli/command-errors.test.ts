@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Argument, Command, InvalidArgumentError, Option } from "commander";
-import { tellMistakes } from "./command-errors.ts";
+import { configureErrorOutput } from "./command-errors.ts";
 
 function refuse(): never {
   throw new InvalidArgumentError("It cannot be so.");
@@ -19,7 +19,7 @@ function toldOf(args: readonly string[]): string {
   const serve = new Command("serve").option("--port <number>", "");
   const program = new Command("p").addCommand(run).addCommand(serve);
   for (const each of [run, program]) each.exitOverride().configureOutput(write);
-  tellMistakes(program);
+  configureErrorOutput(program);
   assert.throws(() => program.parse(args, { from: "user" }));
   return told;
 }

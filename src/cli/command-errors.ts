@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { safeLine } from "./shell/safe-text.ts";
 
 /** Patterns for Commander's error messages, with their replacements. */
-const texts: readonly (readonly [RegExp, string])[] = [
+const messageRewrites: readonly (readonly [RegExp, string])[] = [
   // The flag's value is omitted because it may be a password.
   [/^unknown option '([^=']+)[^]*'/, "Unknown flag $1"],
   [/^unknown command '(.+?)'/, "Unknown command $1"],
@@ -24,19 +24,19 @@ const texts: readonly (readonly [RegExp, string])[] = [
 const parts = /^(?:error: )?([^]*?)\s*(?:\(Did you mean (.+?)\?\))?\s*$/;
 
 /** Converts a Commander error message to a single "cronosdb: …" line. */
-export function commandError(text: string): string {
+export function formatUsageError(text: string): string {
   const [, said = text, hint] = parts.exec(text) ?? [];
-  const known = texts.find(([pattern]) => pattern.test(said));
+  const known = messageRewrites.find(([pattern]) => pattern.test(said));
   const message = known === undefined ? said : said.replace(...known).replace(/\.$/, "");
   return `cronosdb: ${safeLine(message)}${hint === undefined ? "" : `: did you mean ${hint}?`}\n`;
 }
 
-/** Makes a command and its subcommands format their errors with commandError(). */
-export function tellMistakes(command: Command): void {
+/** Makes a command and its subcommands format their errors with formatUsageError(). */
+export function configureErrorOutput(command: Command): void {
   command.configureOutput({
-    outputError: (text, write) => write(commandError(withServeHint(text, command))),
+    outputError: (text, write) => write(formatUsageError(withServeHint(text, command))),
   });
-  for (const each of command.commands) tellMistakes(each);
+  for (const each of command.commands) configureErrorOutput(each);
 }
 
 /**

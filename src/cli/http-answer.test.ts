@@ -3,17 +3,17 @@ import { IncomingMessage } from "node:http";
 import { Socket } from "node:net";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { HttpAnswer } from "./http-answer.ts";
+import { HttpClientResponse } from "./http-answer.ts";
 
-function answerOf(bytes: Buffer, encoding?: "gzip"): HttpAnswer {
+function answerOf(bytes: Buffer, encoding?: "gzip"): HttpClientResponse {
   const message = new IncomingMessage(new Socket());
   message.headers = { "content-encoding": encoding };
   for (const byte of bytes) message.push(Buffer.of(byte));
   message.push(null);
-  return new HttpAnswer(message, { shown: "db", signal: undefined, silenceMs: 0 });
+  return new HttpClientResponse(message, { shown: "db", signal: undefined, silenceMs: 0 });
 }
 
-test("HttpAnswer reads plain and compressed lines, and rejects a truncated body", async () => {
+test("HttpClientResponse reads plain and compressed lines, and rejects a truncated body", async () => {
   const plain = Buffer.from("a\nbé\nc");
   const packed = gzipSync("a\nbé\nc");
   for (const answer of [answerOf(plain), answerOf(packed, "gzip")]) {

@@ -4,7 +4,7 @@ import { pipeline } from "node:stream";
 import type { Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
 import { CronosError } from "../base/errors.ts";
-import { NoConnection, reasonOf } from "./no-connection.ts";
+import { ConnectionError, describeConnectionError } from "./no-connection.ts";
 
 /**
  * The maximum length of a body or line that is read as text. The server's responses are several
@@ -12,19 +12,19 @@ import { NoConnection, reasonOf } from "./no-connection.ts";
  */
 const TEXT_CHARS_MAX = 256 * 1024 * 1024;
 
-interface Reading {
+interface BodyReadOptions {
   readonly shown: string;
   readonly signal: AbortSignal | undefined;
   readonly silenceMs: number;
 }
 
-export class HttpAnswer {
+export class HttpClientResponse {
   readonly message: IncomingMessage;
   readonly status: number;
   readonly ok: boolean;
-  readonly #reading: Reading;
+  readonly #reading: BodyReadOptions;
 
-  constructor(message: IncomingMessage, reading: Reading) {
+  constructor(message: IncomingMessage, reading: BodyReadOptions) {
     this.message = message;
     this.status = message.statusCode ?? 0;
     this.ok = this.status >= 200 && this.status < 300;
@@ -54,7 +54,7 @@ export class HttpAnswer {
   }
 
   /**
-   * Yields the chunks of the body. Throws NoConnection or the signal's abort reason. The idle
+   * Yields the chunks of the body. Throws ConnectionError or the signal's abort reason. The idle
    * timeout does not run while the caller processes a chunk.
    */
   async *#parts<Part>(encoding?: "utf8"): AsyncGenerator<Part> {
@@ -73,7 +73,10 @@ export class HttpAnswer {
       }
     } catch (error) {
       signal?.throwIfAborted();
-      throw new NoConnection(`The connection to ${shown} is lost: ${reasonOf(error)}`, error);
+      throw new ConnectionError(
+        `The connection to ${shown} is lost: ${describeConnectionError(error)}`,
+        error,
+      );
     } finally {
       clearTimeout(timer);
     }
@@ -87,7 +90,7 @@ function bounded(text: string): string {
 }
 
 /** Extracts the message from a JSON error response in this server's or InfluxDB's format. */
-export function errorIn(text: string): string {
+export function extractErrorMessage(text: string): string {
   try {
     const { error } = JSON.parse(text) as {
       readonly error?: string | { readonly message: string };

@@ -7,21 +7,26 @@ import { once } from "node:events";
 import * as http from "node:http";
 import { systemErrorCode } from "../base/any-realm.ts";
 import { CronosError } from "../base/errors.ts";
-import { HttpAnswer } from "./http-answer.ts";
-import { shownTarget, targetUrl } from "./http-target.ts";
+import { HttpClientResponse } from "./http-answer.ts";
+import { urlWithoutCredentials, parseServerUrl } from "./http-target.ts";
 import type { Login } from "./http-target.ts";
-import { CONNECT_MS_MAX, KEEP_ALIVE_MS, NoConnection, reasonOf } from "./no-connection.ts";
+import {
+  CONNECT_MS_MAX,
+  KEEP_ALIVE_MS,
+  ConnectionError,
+  describeConnectionError,
+} from "./no-connection.ts";
 
-const SILENCE_MS_MAX = 300_000;
+const IDLE_TIMEOUT_MS = 300_000;
 const REDIRECTS_MAX = 5;
 
-export type Query = Readonly<Record<string, string | number | boolean | undefined>>;
+export type QueryParameters = Readonly<Record<string, string | number | boolean | undefined>>;
 
 export interface HttpRequest {
   /** Default: POST with a body, otherwise GET. */
   readonly method?: "GET" | "POST" | "PUT" | "DELETE";
   readonly path: string;
-  readonly query?: Query;
+  readonly query?: QueryParameters;
   readonly headers?: Readonly<Record<string, string>>;
   /** An object other than a Buffer or URLSearchParams is sent as JSON. */
   readonly body?: object | string | undefined;
@@ -52,8 +57,8 @@ export class HttpClient {
 
   /** Throws INVALID_ARGUMENT if `address` is not a valid HTTP address. */
   constructor(address: string, { login, pool }: ClientOptions = {}) {
-    this.url = targetUrl(address);
-    this.shown = shownTarget(address).replace(/\?.*/, "");
+    this.url = parseServerUrl(address);
+    this.shown = urlWithoutCredentials(address).replace(/\?.*/, "");
     this.login = login;
     this.#pool = pool;
     if (/^https?:$/.test(this.url.protocol)) return;
@@ -62,17 +67,17 @@ export class HttpClient {
   }
 
   /**
-   * Sends a request and returns the response, whatever its status. Throws NoConnection or the
+   * Sends a request and returns the response, whatever its status. Throws ConnectionError or the
    * signal's abort reason.
    */
-  async send(asked: HttpRequest): Promise<HttpAnswer> {
-    const { body, signal, silenceMs = SILENCE_MS_MAX, redirects = REDIRECTS_MAX } = asked;
+  async send(asked: HttpRequest): Promise<HttpClientResponse> {
+    const { body, signal, silenceMs = IDLE_TIMEOUT_MS, redirects = REDIRECTS_MAX } = asked;
     const request = { method: body === undefined ? "GET" : "POST", ...asked } as const;
     const message = await this.#exchange(request);
     const { statusCode: status = 0, headers } = message;
     const moves = request.method === "GET" ? [301, 302, 303, 307, 308] : [307, 308];
     if (redirects === 0 || headers.location === undefined || !moves.includes(status)) {
-      return new HttpAnswer(message, { shown: this.shown, signal, silenceMs });
+      return new HttpClientResponse(message, { shown: this.shown, signal, silenceMs });
     }
     message.destroy();
     const { origin, pathname, search } = new URL(headers.location, this.url);
@@ -85,7 +90,7 @@ export class HttpClient {
   }
 
   async #exchange(asked: HttpRequest): Promise<http.IncomingMessage> {
-    const { method, signal, answerMs = SILENCE_MS_MAX } = asked;
+    const { method, signal, answerMs = IDLE_TIMEOUT_MS } = asked;
     const sent = await this.#start(asked);
     let isConnected = false;
     let timer: NodeJS.Timeout | undefined;
@@ -112,7 +117,10 @@ export class HttpClient {
         return await this.#exchange(asked);
       }
       const doubt = isConnected && method !== "GET" ? "; the command may have been run" : "";
-      throw new NoConnection(`No answer from ${this.shown}: ${reasonOf(error)}${doubt}`, error);
+      throw new ConnectionError(
+        `No answer from ${this.shown}: ${describeConnectionError(error)}${doubt}`,
+        error,
+      );
     } finally {
       clearTimeout(timer);
     }

@@ -5,13 +5,13 @@
 import { CronosError } from "../base/errors.ts";
 
 /** Parses a URL in which `http://` is optional. Throws INVALID_ARGUMENT if it is invalid. */
-export function targetUrl(url: string): URL {
+export function parseServerUrl(url: string): URL {
   const text = url.includes("://") ? url : `http://${url}`;
   try {
     return new URL(text);
   } catch {
     const expected = "URL must be as http://host:8080";
-    throw new CronosError("INVALID_ARGUMENT", `${expected}: got ${shownTarget(url)}`);
+    throw new CronosError("INVALID_ARGUMENT", `${expected}: got ${urlWithoutCredentials(url)}`);
   }
 }
 
@@ -28,7 +28,7 @@ type Environment = Readonly<Record<string, string | undefined>>;
  * CRONOS_PASSWORD, which other users of the machine cannot see, so use this only for a CronosDB
  * server. A password without a user belongs to the user "default".
  */
-export function loginOf(
+export function resolveLogin(
   url: URL,
   given: GivenLogin = {},
   env: Environment = process.env,
@@ -48,6 +48,6 @@ function decoded(part: string): string {
 }
 
 /** Returns the URL without its user and password. */
-export function shownTarget(url: string): string {
+export function urlWithoutCredentials(url: string): string {
   return url.replace(/\/\/[^/]*@/, "//").replace(/^[^/]*@/, "");
 }

@@ -2,13 +2,13 @@
  * Defines `cronosdb import`, which copies data from files or other databases to a running server.
  */
 import { Command } from "commander";
-import type { BullmqGiven } from "./transfer/import-bullmq.ts";
-import type { InfluxGiven } from "./transfer/import-influx.ts";
-import type { MongoGiven } from "./transfer/mongo-links.ts";
-import type { RedisGiven } from "./transfer/redis-links.ts";
+import type { BullmqImportFlags } from "./transfer/import-bullmq.ts";
+import type { InfluxImportFlags } from "./transfer/import-influx.ts";
+import type { MongoTransferFlags } from "./transfer/mongo-links.ts";
+import type { RedisTransferFlags } from "./transfer/redis-links.ts";
 import { runImport } from "./transfer/run-lazily.ts";
 import { importTableCommand } from "./transfer/table-commands.ts";
-import { choice, formatCommand, resumeHelp } from "./transfer/transfer-options.ts";
+import { choiceOption, transferSubcommand, resumeHelp } from "./transfer/transfer-options.ts";
 import { tuneForBulk } from "./tune-for-bulk.ts";
 
 export function importCommand(): Command {
@@ -26,7 +26,7 @@ export function importCommand(): Command {
 
 function influxCommand(): Command {
   const precisions = ["n", "u", "ms", "s", "m", "h"];
-  return formatCommand(
+  return transferSubcommand(
     "influx",
     "Points from a line protocol file, or databases and users from InfluxDB 1.x",
   )
@@ -38,8 +38,8 @@ function influxCommand(): Command {
     .option("--resume", resumeHelp)
     .option("--db <name>", "Target database for a file; from a server, import only this database")
     .option("--policy <name>", "Target retention policy for a file")
-    .addOption(choice("--precision <unit>", "Timestamp unit of the file", precisions))
-    .action(async (source: string, given: InfluxGiven) => {
+    .addOption(choiceOption("--precision <unit>", "Timestamp unit of the file", precisions))
+    .action(async (source: string, given: InfluxImportFlags) => {
       const { importInflux } = await import("./transfer/import-influx.ts");
       tuneForBulk();
       const scope = { data: "points", name: given.db } as const;
@@ -51,14 +51,14 @@ function influxCommand(): Command {
 }
 
 function redisCommand(): Command {
-  return formatCommand("redis", "Keys from Redis, with their expiry")
+  return transferSubcommand("redis", "Keys from Redis, with their expiry")
     .argument("<source>", "RDB file such as dump.rdb, or redis://user:password@host:6379/0")
     .option("--dry-run", "Read and check the source without writing anything")
     .option("--resume", resumeHelp)
     .option("--db <number>", "Copy only this Redis database into the namespace; default: all")
     .option("--namespace <name>", "Namespace for the keys; created if it is missing")
     .option("--resp <host:port>", "The server's RESP address; default: port 5484 on its host")
-    .action(async (source: string, given: RedisGiven) => {
+    .action(async (source: string, given: RedisTransferFlags) => {
       const { importRedis } = await import("./transfer/import-redis.ts");
       // If only --resp is given, the default HTTP address may belong to a different server.
       const isKnown = given.resp === undefined || (given.server ?? process.env["CRONOS_URL"]);
@@ -72,14 +72,14 @@ function redisCommand(): Command {
 }
 
 function mongodbCommand(): Command {
-  return formatCommand("mongodb", "Collections from MongoDB, with their options and indexes")
+  return transferSubcommand("mongodb", "Collections from MongoDB, with their options and indexes")
     .argument("<source>", "mongodump directory, or mongodb://user:password@host:27017")
     .option("--dry-run", "Read and check the source without writing anything")
     .option("--resume", resumeHelp)
     .option("--db <name>", "Only this database")
     .option("--namespace <name>", "Target namespace for that database")
     .option("--mongo <host:port>", "The server's --mongo-addr; default: port 27017 on its host")
-    .action(async (source: string, given: MongoGiven) => {
+    .action(async (source: string, given: MongoTransferFlags) => {
       const { importMongodb } = await import("./transfer/import-mongodb.ts");
       const scope = { data: "documents", name: given.namespace ?? given.db } as const;
       const about = { what: "documents", format: "mongodb", source, given, scope };
@@ -90,7 +90,7 @@ function mongodbCommand(): Command {
 }
 
 function bullmqCommand(): Command {
-  return formatCommand(
+  return transferSubcommand(
     "bullmq",
     "Delayed and waiting BullMQ jobs as events, and job schedulers as schedules",
   )
@@ -99,7 +99,7 @@ function bullmqCommand(): Command {
     .option("--queue <name>", "Only this queue")
     .option("--prefix <text>", "Redis key prefix of the queues", "bull")
     .option("--time-zone <name>", "Time zone of the workers, for patterns without tz")
-    .action(async (url: string, given: BullmqGiven) => {
+    .action(async (url: string, given: BullmqImportFlags) => {
       const { importBullmq } = await import("./transfer/import-bullmq.ts");
       const { runTransfer } = await import("./transfer/run-transfer.ts");
       const scope = { data: "events", name: "global" } as const;

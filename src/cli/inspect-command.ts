@@ -4,7 +4,7 @@
 import { Command } from "commander";
 import { isCronosError } from "../base/errors.ts";
 import { exitCodes } from "../server/exit-codes.ts";
-import { dataError } from "./data-error.ts";
+import { toDataDirectoryError } from "./data-error.ts";
 import { listNonMetaShards, shardDirectory } from "../engine/layout/directories.ts";
 
 export function inspectCommand(): Command {
@@ -48,7 +48,7 @@ async function inspect(dataDir: string, isJson: boolean): Promise<number> {
     }
     return report.faults.length === 0 ? exitCodes.ok : exitCodes.fault;
   } catch (error) {
-    const { message } = await dataError(error, dataDir);
+    const { message } = await toDataDirectoryError(error, dataDir);
     process.stderr.write(`cronosdb: Cannot inspect ${dataDir}: ${message}\n`);
     return isCronosError(error, "LOCKED") ? exitCodes.inUse : exitCodes.settings;
   }

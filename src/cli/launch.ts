@@ -1,5 +1,5 @@
 /** Declares the paths and the callback that main.ts passes to the bundled program. */
-export interface Launch {
+export interface LaunchOptions {
   readonly consoleFolder: string;
   /** The path of the script for a cluster node's lease thread. */
   readonly leaseProgram: string;

@@ -8,14 +8,14 @@ export const KEEP_ALIVE_MS = 15_000;
 /**
  * Thrown if the server is unreachable, or the connection is lost before the response is complete.
  */
-export class NoConnection extends CronosError {
+export class ConnectionError extends CronosError {
   constructor(message: string, cause?: unknown) {
     super("UNAVAILABLE", message, { cause });
   }
 }
 
 /** Describes a connection error in plain words. */
-export function reasonOf(error: unknown): string {
+export function describeConnectionError(error: unknown): string {
   const code = systemErrorCode(error);
   if (code === "ECONNREFUSED") return "nothing listens there";
   if (code === "ECONNRESET") return "the connection was closed";

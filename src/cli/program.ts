@@ -7,22 +7,22 @@ import { exitCodes } from "../server/exit-codes.ts";
 import { backupCommand } from "./backup-command.ts";
 import { benchCommand } from "./bench-command.ts";
 import { clusterCommand } from "./cluster-command.ts";
-import { tellMistakes } from "./command-errors.ts";
+import { configureErrorOutput } from "./command-errors.ts";
 import { candidatesCommand, completionCommand } from "./completion-command.ts";
 import { exportCommand } from "./export-command.ts";
 import { healthCommand } from "./health-command.ts";
 import { importCommand } from "./import-command.ts";
 import { inspectCommand } from "./inspect-command.ts";
-import type { Launch } from "./launch.ts";
+import type { LaunchOptions } from "./launch.ts";
 import { repairCommand } from "./repair-command.ts";
 import { resetPasswordCommand } from "./reset-password-command.ts";
 import { restoreCommand } from "./restore-command.ts";
 import { serveCommand } from "./serve-command.ts";
-import { shellCommand, wordCommands } from "./shell-command.ts";
+import { shellCommand, builtinSubcommands } from "./shell-command.ts";
 import type { CommandHost } from "./shell-command.ts";
 
 /** Runs the command line; the exit status is set when it resolves. */
-export async function runProgram(version: string, launch: Launch): Promise<void> {
+export async function runProgram(version: string, launch: LaunchOptions): Promise<void> {
   // A reader that closes the pipe early, such as `head`, is not an error.
   process.stdout.on("error", (error: NodeJS.ErrnoException) => {
     if (error.code === "EPIPE") return;
@@ -30,7 +30,7 @@ export async function runProgram(version: string, launch: Launch): Promise<void>
     process.exit(exitCodes.fault);
   });
   const exit = (status: number): void => void (process.exitCode = status);
-  const program = programOf(version, { machine: process, exit }, launch);
+  const program = createProgram(version, { machine: process, exit }, launch);
   program.hook("preAction", (_program, command) => {
     if (command.name() !== "serve") launch.onStarted();
   });
@@ -44,7 +44,7 @@ export async function runProgram(version: string, launch: Launch): Promise<void>
   }
 }
 
-export function programOf(version: string, host: CommandHost, launch?: Launch): Command {
+export function createProgram(version: string, host: CommandHost, launch?: LaunchOptions): Command {
   const program = new Command("cronosdb")
     .description("A time-driven database: events that fire on time. Default command: serve.")
     .version(version)
@@ -55,7 +55,7 @@ export function programOf(version: string, host: CommandHost, launch?: Launch): 
     .addCommand(completionCommand(host))
     .helpCommand(true)
     .commandsGroup("Events and server status (these commands also work in the shell):");
-  for (const command of wordCommands(host)) program.addCommand(command);
+  for (const command of builtinSubcommands(host)) program.addCommand(command);
   program
     .commandsGroup("Data and operations:")
     .addCommand(backupCommand())
@@ -69,6 +69,6 @@ export function programOf(version: string, host: CommandHost, launch?: Launch): 
     .addCommand(repairCommand())
     .addCommand(resetPasswordCommand())
     .addCommand(candidatesCommand(host, program), { hidden: true });
-  tellMistakes(program);
+  configureErrorOutput(program);
   return program;
 }

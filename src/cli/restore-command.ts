@@ -4,10 +4,10 @@
  */
 import { Command, InvalidArgumentError } from "commander";
 import { exitCodes } from "../server/exit-codes.ts";
-import { restoreTime } from "./backup/restore-time.ts";
+import { parseRestoreTime } from "./backup/restore-time.ts";
 import { reportDataError } from "./data-error.ts";
 
-interface Given {
+interface RestoreFlags {
   readonly check?: boolean;
   readonly at?: number;
 }
@@ -26,7 +26,7 @@ export function restoreCommand(): Command {
     .option("--check", "Only verify the backups; write nothing")
     .addHelpText("after", help)
     .exitOverride()
-    .action(async (paths: readonly string[], { check = false, at }: Given) => {
+    .action(async (paths: readonly string[], { check = false, at }: RestoreFlags) => {
       const to = check ? undefined : paths.at(-1);
       const backups = check ? paths : paths.slice(0, -1);
       process.exitCode = await restore(backups, { to, at });
@@ -34,7 +34,7 @@ export function restoreCommand(): Command {
 }
 
 function timeOf(text: string): number {
-  const time = restoreTime(text);
+  const time = parseRestoreTime(text);
   if (time !== undefined) return time;
   throw new InvalidArgumentError("expected 2026-01-31T12:00:00Z, or Unix seconds or milliseconds");
 }
@@ -47,12 +47,15 @@ async function restore(
     process.stderr.write("cronosdb: Argument <data-dir> is missing\n");
     return exitCodes.settings;
   }
-  const [{ checkFiles, restoreFiles }, { megabytes }, { formatIsoTime: shownTime }] =
-    await Promise.all([
-      import("./backup/restore-file.ts"),
-      import("./backup/progress.ts"),
-      import("../engine/backup/restore-backup.ts"),
-    ]);
+  const [
+    { verifyBackupFiles: checkFiles, restoreBackupFiles: restoreFiles },
+    { formatMegabytes: megabytes },
+    { formatIsoTime: shownTime },
+  ] = await Promise.all([
+    import("./backup/restore-file.ts"),
+    import("./backup/progress.ts"),
+    import("../engine/backup/restore-backup.ts"),
+  ]);
   const names = backups.join(", ");
   try {
     const done = to === undefined ? checkFiles(backups, at) : restoreFiles(backups, { to, at });

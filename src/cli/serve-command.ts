@@ -7,12 +7,12 @@ import { readSettings, rereadSettings } from "../server/config/read-settings.ts"
 import type { SettingSources } from "../server/config/read-settings.ts";
 import { runServer, reportStartError } from "../server/run-server.ts";
 import type { ReadyLine } from "../server/server.ts";
-import type { Launch } from "./launch.ts";
+import type { LaunchOptions } from "./launch.ts";
 import { addSettingFlags } from "./setting-flags.ts";
-import { welcome } from "./welcome.ts";
+import { printWelcome } from "./welcome.ts";
 import { shardEnvironmentVariable } from "../server/processes/messages.ts";
 
-export function serveCommand(launch: Launch | undefined): Command {
+export function serveCommand(launch: LaunchOptions | undefined): Command {
   const command = new Command("serve")
     .description("Run a server until SIGTERM or SIGINT")
     .exitOverride();
@@ -22,7 +22,7 @@ export function serveCommand(launch: Launch | undefined): Command {
   });
 }
 
-async function serve(sources: SettingSources, launch: Launch | undefined): Promise<number> {
+async function serve(sources: SettingSources, launch: LaunchOptions | undefined): Promise<number> {
   const { consoleFolder, leaseProgram, onStarted = () => {} } = launch ?? {};
   try {
     const read = (): SettingValues => rereadSettings(sources).values;
@@ -37,7 +37,7 @@ async function serve(sources: SettingSources, launch: Launch | undefined): Promi
     const { values, warnings: unused } = readSettings(sources);
     const warnings = [...unused, ...plainTextWarnings(values)];
     const onReady = (ready: ReadyLine, consoleUrl: string | undefined): void => {
-      welcome(ready, { dataDir: values["data-dir"], consoleUrl });
+      printWelcome(ready, { dataDir: values["data-dir"], consoleUrl });
       onStarted();
     };
     return await runServer({ values, read, warnings, parts: await loadParts(), onReady });

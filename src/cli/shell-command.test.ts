@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ShellMachine } from "../../test/support/shell-machine.ts";
-import { wordCommands } from "./shell-command.ts";
+import { builtinSubcommands } from "./shell-command.ts";
 
-test("wordCommands() show each command's help, with examples quoted for a command line", () => {
+test("builtinSubcommands() show each command's help, with examples quoted for a command line", () => {
   let text = "";
-  const commands = wordCommands({ machine: new ShellMachine(), exit: () => {} });
+  const commands = builtinSubcommands({ machine: new ShellMachine(), exit: () => {} });
   const publish = commands.find((command) => command.name() === "publish");
   publish?.configureOutput({ writeOut: (part) => void (text += part) }).outputHelp();
   assert.match(text, /^Usage: publish TOPIC \[ID\] \[PAYLOAD\] … \[options\]\n/);

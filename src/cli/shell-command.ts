@@ -1,12 +1,12 @@
 /** Defines `cronosdb shell`, and a subcommand for each of the shell's built-in commands. */
 import { Command, Option } from "commander";
-import { formats } from "./shell/formats.ts";
-import type { Machine } from "./shell/machine.ts";
+import { outputFormats } from "./shell/formats.ts";
+import type { ShellProcess } from "./shell/machine.ts";
 import type { SessionOptions } from "./shell/session.ts";
 import type { ShellOptions } from "./shell/start.ts";
-import { clauseLines, placesText } from "./shell/word-grammar.ts";
-import { words } from "./shell/words.ts";
-import type { Word } from "./shell/words.ts";
+import { argumentHelpLines, positionalsUsage } from "./shell/word-grammar.ts";
+import { builtinCommands } from "./shell/words.ts";
+import type { BuiltinCommand } from "./shell/words.ts";
 
 const serverHelp = `
 The default server is CRONOS_URL or http://127.0.0.1:8080. The password is read from
@@ -15,7 +15,7 @@ Exit status: 0 success, 1 failure, 2 usage error, 3 no connection.`;
 
 /** The process interface that commands use, and the callback that receives their exit status. */
 export interface CommandHost {
-  readonly machine: Machine;
+  readonly machine: ShellProcess;
   exit(status: number): void;
 }
 
@@ -33,23 +33,23 @@ export function shellCommand({ machine, exit }: CommandHost): Command {
     });
 }
 
-export function wordCommands(host: CommandHost): Command[] {
-  return words.map((word) => wordCommand(word, host));
+export function builtinSubcommands(host: CommandHost): Command[] {
+  return builtinCommands.map((word) => builtinSubcommand(word, host));
 }
 
-function wordCommand(word: Word, { machine, exit }: CommandHost): Command {
-  const clauses = clauseLines(word);
+function builtinSubcommand(word: BuiltinCommand, { machine, exit }: CommandHost): Command {
+  const clauses = argumentHelpLines(word);
   const said = clauses.length === 0 ? "" : `\nArguments, in any order:\n${clauses.join("\n")}\n`;
   const command = new Command(word.name)
     .description(word.summary)
-    .usage([placesText(word), clauses.length === 0 ? "" : "…", "[options]"].join(" ").trim())
+    .usage([positionalsUsage(word), clauses.length === 0 ? "" : "…", "[options]"].join(" ").trim())
     .addHelpText("after", `${said}\nExample: cronosdb ${quotedForShells(word.example)}`)
     // The command parses its own arguments, so that the syntax is the same as at the shell prompt.
     .allowUnknownOption()
     .allowExcessArguments();
   if (word.hasQuery) command.option("--db <name>", "Database of the query");
   return withSession(command).action(async (options: SessionOptions) => {
-    const { startWord } = await import("./shell/start.ts");
+    const { startBuiltin: startWord } = await import("./shell/start.ts");
     exit(await startWord(machine, options, { word, args: command.args }));
   });
 }
@@ -61,7 +61,9 @@ function withSession(command: Command): Command {
     .option("--password-file <file>", "Read the password from the first line of this file")
     .option("--namespace <name>", "Namespace to use; default: the user's home namespace")
     .option("--json", "Print JSON Lines")
-    .addOption(new Option("--output <format>", "Default: table; raw in a pipe").choices(formats))
+    .addOption(
+      new Option("--output <format>", "Default: table; raw in a pipe").choices(outputFormats),
+    )
     .option("--tz <zone>", "Time zone, such as Berlin or UTC")
     .option("--yes", "Do not ask for confirmation of irreversible changes")
     .addHelpText("after", serverHelp)

@@ -14,14 +14,17 @@ const ports = [
   ["admin", "Administration"],
 ] as const;
 
-export interface Start {
+export interface WelcomeOptions {
   readonly dataDir: string;
   readonly consoleUrl?: string | undefined;
   /** How the user has called the program: "cronosdb" or "npx cronosdb". */
   readonly program: string;
 }
 
-export function welcomeText(ready: ReadyLine, { dataDir, consoleUrl, program }: Start): string {
+export function welcomeText(
+  ready: ReadyLine,
+  { dataDir, consoleUrl, program }: WelcomeOptions,
+): string {
   const url = `http://${ready.http?.replace(/^(?:0\.0\.0\.0|\[::\]):/, "127.0.0.1:")}`;
   const shell = `${program} shell${url === "http://127.0.0.1:8080" ? "" : ` ${url}`}`;
   const rows = [
@@ -40,7 +43,7 @@ export function welcomeText(ready: ReadyLine, { dataDir, consoleUrl, program }: 
 }
 
 /** Prints the welcome message if the program was started without arguments. */
-export function welcome(ready: ReadyLine, start: Omit<Start, "program">): void {
+export function printWelcome(ready: ReadyLine, start: Omit<WelcomeOptions, "program">): void {
   if (process.argv.length > 2) return;
   const program = process.env["npm_command"] === "exec" ? "npx cronosdb" : "cronosdb";
   process.stderr.write(welcomeText(ready, { ...start, program }));

@@ -4,7 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
-import { backupData } from "../../src/cli/backup/backup-data.ts";
+import { backupDataDirectory } from "../../src/cli/backup/backup-data.ts";
 import { open } from "../../src/engine/open/open.ts";
 import { RealClock } from "../../src/ports/real-clock.ts";
 import { RealDisk } from "../../src/ports/real-disk.ts";
@@ -21,7 +21,7 @@ const parts = {
 /** Small sizes force flushes, merges and log trims during the backup. */
 const settings = { memtableBytes: 1_000_000, segmentBytes: 2_000_000, seriesHeadBytes: 300_000 };
 
-test("backupData() copies all acknowledged writes from a database under load", async (t) => {
+test("backupDataDirectory() copies all acknowledged writes from a database under load", async (t) => {
   const parent = await mkdtemp(join(tmpdir(), "cronosdb-backup-"));
   t.after(() => rm(parent, { recursive: true }));
   const db = await open(`${parent}/data`, { settings });
@@ -40,7 +40,7 @@ test("backupData() copies all acknowledged writes from a database under load", a
     await until(() => writer.written >= wanted);
     const to = `${parent}/copy-${copy}`;
     const before = writer.written;
-    assert.ok((await backupData({ dataDir: `${parent}/data`, to }, parts)) > 2 * before);
+    assert.ok((await backupDataDirectory({ dataDir: `${parent}/data`, to }, parts)) > 2 * before);
     const restored = await open(to);
     let keys = 0;
     while ((await restored.keys.get(`k${keys}`)) !== undefined) keys++;

@@ -6,8 +6,8 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { jetstreamManager } from "@nats-io/jetstream";
 import { must } from "../../src/base/assert.ts";
-import { makeBackup } from "../../src/cli/backup/make-backup.ts";
-import { checkFiles, restoreFiles } from "../../src/cli/backup/restore-file.ts";
+import { backupToFile } from "../../src/cli/backup/make-backup.ts";
+import { verifyBackupFiles, restoreBackupFiles } from "../../src/cli/backup/restore-file.ts";
 import { RespLink } from "../../src/cli/transfer/resp-link.ts";
 import { open } from "../../src/engine/open/open.ts";
 import { connectNats } from "../../src/log/jetstream/connect-nats.ts";
@@ -52,7 +52,7 @@ function keepWriting(link: RespLink) {
 
 /** Restores the backups as a standalone database and returns the counter. */
 async function countIn(files: readonly string[], to: string): Promise<number> {
-  await restoreFiles(files, { to });
+  await restoreBackupFiles(files, { to });
   const db = await open(to);
   try {
     const count = Number(String(await db.keys.get("count")));
@@ -98,23 +98,23 @@ test("any node can back up a cluster, which can be restored with a different siz
   const before = writer.count;
   const made = await runCommand(["backup", follower.url(""), at("full")]);
   assert.equal(made.code, 0, made.stderr);
-  await makeBackup({ from: leader.url(""), to: at("other") });
+  await backupToFile({ from: leader.url(""), to: at("other") });
   writer.isStopped = true;
   await writer.done;
   link.close();
-  await makeBackup({ from: follower.url(""), to: at("newer"), since: at("other") });
+  await backupToFile({ from: follower.url(""), to: at("newer"), since: at("other") });
   assert.ok((await countIn([at("full")], at("alone"))) >= before);
   assert.equal(await countIn([at("other"), at("newer")], at("all")), writer.count);
 
   for (const { name } of cluster.nodes) {
     const own = async () => (await readdir(at(name))).filter((file) => file.endsWith(".backup"));
     await cluster.until(async () => (await own()).length > 0);
-    await checkFiles((await own()).map((file) => join(at(name), file)));
+    await verifyBackupFiles((await own()).map((file) => join(at(name), file)));
   }
 
   await Promise.all(cluster.nodes.map((node) => node.stop("SIGKILL")));
   await deleteStreams(nats);
-  await restoreFiles([at("other"), at("newer")], { to: at("m1") });
+  await restoreBackupFiles([at("other"), at("newer")], { to: at("m1") });
   for (const name of ["m1", "m2"]) {
     const place = { name, directory: at(name), servers: nats.addresses };
     const node = await NodeProcess.plan({ ...place, flags: steadyFlags });

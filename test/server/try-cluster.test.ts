@@ -5,7 +5,7 @@ import { createInterface } from "node:readline";
 import { test } from "node:test";
 import { fileURLToPath } from "node:url";
 import { natsVersion } from "../../src/cli/cluster/local-brokers.ts";
-import { ownPortRange } from "../../src/cli/cluster/own-port.ts";
+import { reservePortRange } from "../../src/cli/cluster/own-port.ts";
 import type { ClusterView } from "../../src/cluster/cluster-view.ts";
 import { steadyEnvironment } from "../support/cluster-deadlines.ts";
 import { requireServer } from "../support/real-server.ts";
@@ -25,7 +25,7 @@ async function rolesAt(url: string): Promise<string[] | undefined> {
 test("cronosdb cluster try runs three nodes, until it is interrupted", async (t) => {
   const broker = requireServer(t, "nats-server");
   if (broker === undefined) return;
-  const first = await ownPortRange(9);
+  const first = await reservePortRange(9);
   const ports = ["grpc", "http", "resp"].map((name, at) => `--${name}-port=${first + at * 3}`);
   const args = [program, "cluster", "try", "--cluster-name=demo", ...ports];
   // Simulate macOS, because this command is mostly run on laptops and must not depend on Linux.

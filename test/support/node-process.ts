@@ -2,7 +2,7 @@
 import { rm } from "node:fs/promises";
 import { createInterface } from "node:readline";
 import { must } from "../../src/base/assert.ts";
-import { ownPort } from "../../src/cli/cluster/own-port.ts";
+import { reservePort } from "../../src/cli/cluster/own-port.ts";
 import type { ClusterView } from "../../src/cluster/cluster-view.ts";
 import { patient } from "./cluster-deadlines.ts";
 import { RespConnection } from "./resp-connection.ts";
@@ -55,10 +55,10 @@ export class NodeProcess {
 
   /** Allocates the ports of a node without starting its process. */
   static async plan(options: NodeOptions): Promise<NodeProcess> {
-    const grpc = await ownPort();
-    const http = await ownPort();
-    const resp = await ownPort();
-    const mongo = options.hasMongo === true ? { mongo: await ownPort() } : {};
+    const grpc = await reservePort();
+    const http = await reservePort();
+    const resp = await reservePort();
+    const mongo = options.hasMongo === true ? { mongo: await reservePort() } : {};
     return new NodeProcess(options, { grpc, http, resp, ...mongo });
   }
 

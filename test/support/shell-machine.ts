@@ -4,8 +4,8 @@
 import { EventEmitter } from "node:events";
 import { PassThrough, Writable } from "node:stream";
 import { stripVTControlCharacters } from "node:util";
-import { programOf } from "../../src/cli/program.ts";
-import type { Machine } from "../../src/cli/shell/machine.ts";
+import { createProgram } from "../../src/cli/program.ts";
+import type { ShellProcess } from "../../src/cli/shell/machine.ts";
 
 export interface MachineOptions {
   readonly env?: Readonly<Record<string, string>>;
@@ -13,7 +13,7 @@ export interface MachineOptions {
   readonly size?: { readonly columns: number; readonly rows: number };
 }
 
-export class ShellMachine extends EventEmitter implements Machine {
+export class ShellMachine extends EventEmitter implements ShellProcess {
   readonly stdin;
   readonly stdout;
   readonly stderr;
@@ -53,7 +53,7 @@ export class ShellMachine extends EventEmitter implements Machine {
   /** Runs the program and returns its exit status. */
   async run(...args: readonly string[]): Promise<number> {
     let status = 0;
-    const program = programOf("0.0.0", { machine: this, exit: (given) => (status = given) });
+    const program = createProgram("0.0.0", { machine: this, exit: (given) => (status = given) });
     await program.parseAsync(args, { from: "user" });
     return status;
   }

@@ -10,7 +10,7 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { copyLmdbTree } from "../../store/lmdb/copy-lmdb-tree.ts";
-import { backupData } from "./backup-data.ts";
+import { backupDataDirectory } from "./backup-data.ts";
 
 const parts = {
   disk: new RealDisk(),
@@ -24,26 +24,26 @@ async function directory(context: TestContext): Promise<string> {
   return parent;
 }
 
-test("backupData() copies a closed database, and a small one that was never flushed", async (t) => {
+test("backupDataDirectory() copies a closed database, and a small one that was never flushed", async (t) => {
   const parent = await directory(t);
   const db = await open(`${parent}/data`);
   await db.keys.set("a", "b");
   await db.close();
   const to = `${parent}/made/copy`;
-  await backupData({ dataDir: `${parent}/data`, to }, parts);
+  await backupDataDirectory({ dataDir: `${parent}/data`, to }, parts);
   assert.deepEqual(await readdir(to), ["records", "store"]);
   const restored = await open(to);
   assert.equal(String(await restored.keys.get("a")), "b");
   await restored.close();
 });
 
-test("backupData() refuses a directory that is in use, and one without a database", async (t) => {
+test("backupDataDirectory() refuses a directory that is in use, and one without a database", async (t) => {
   const parent = await directory(t);
   await (await open(`${parent}/data`)).close();
   await mkdir(`${parent}/full`);
   await writeFile(`${parent}/full/notes`, "");
   const run = (from: string, to: string) => {
-    return backupData({ dataDir: `${parent}/${from}`, to: `${parent}/${to}` }, parts);
+    return backupDataDirectory({ dataDir: `${parent}/${from}`, to: `${parent}/${to}` }, parts);
   };
   await assert.rejects(run("data", "full"), hasCode("ALREADY_EXISTS"));
   await assert.rejects(run("data", "data"), hasCode("ALREADY_EXISTS"));
@@ -51,7 +51,7 @@ test("backupData() refuses a directory that is in use, and one without a databas
   assert.deepEqual((await readdir(parent)).toSorted(), ["data", "full"]);
 });
 
-test("backupData() removes the files of a failed copy", async (t) => {
+test("backupDataDirectory() removes the files of a failed copy", async (t) => {
   const parent = await directory(t);
   await (await open(`${parent}/data`)).close();
   const copyTree = async (_from: string, to: string): Promise<number> => {
@@ -65,10 +65,16 @@ test("backupData() removes the files of a failed copy", async (t) => {
   };
   const dataDir = `${parent}/data`;
   const to = `${parent}/copy`;
-  await assert.rejects(backupData({ dataDir, to }, { ...parts, copyTree, empty }), /broken/);
+  await assert.rejects(
+    backupDataDirectory({ dataDir, to }, { ...parts, copyTree, empty }),
+    /broken/,
+  );
   assert.deepEqual(emptied, ["restoring", "store"]);
   await mkdir(to);
   await writeFile(`${to}/mine`, "");
-  await assert.rejects(backupData({ dataDir, to }, { ...parts, empty }), hasCode("ALREADY_EXISTS"));
+  await assert.rejects(
+    backupDataDirectory({ dataDir, to }, { ...parts, empty }),
+    hasCode("ALREADY_EXISTS"),
+  );
   assert.deepEqual(await readdir(to), ["mine"]);
 });

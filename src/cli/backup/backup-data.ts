@@ -19,7 +19,7 @@ import { withReadOnlyFile } from "../../ports/whole-file.ts";
 import { listRunFiles } from "../../store/runs/run-tree.ts";
 import { backupNode } from "./backup-node.ts";
 import { copyFile } from "./copy-file.ts";
-import { FollowedLog } from "./followed-log.ts";
+import { LiveLogCopier } from "./followed-log.ts";
 import type { RestoreParts } from "../../engine/backup/restore-backup.ts";
 
 export interface BackupParts extends RestoreParts {
@@ -35,7 +35,7 @@ const MANIFESTS_MAX = 1000;
  * Copies the database in `dataDir` into `to`, which must be empty or missing (ALREADY_EXISTS).
  * Resolves with the last record that is in the copy. Rejects with NOT_FOUND without a database.
  */
-export async function backupData(
+export async function backupDataDirectory(
   { dataDir, to }: { readonly dataDir: string; readonly to: string },
   parts: BackupParts,
 ): Promise<number> {
@@ -59,7 +59,7 @@ export async function backupData(
   }
 }
 
-interface CopiedPlaces {
+interface CopyPaths {
   readonly dataDir: string;
   /** The directory of the log. */
   readonly directory: string;
@@ -67,11 +67,11 @@ interface CopiedPlaces {
 }
 
 async function copyData(
-  { dataDir, directory, to }: CopiedPlaces,
+  { dataDir, directory, to }: CopyPaths,
   parts: BackupParts,
 ): Promise<number> {
   const { disk, clock } = parts;
-  const log = new FollowedLog({ disk, clock, directory });
+  const log = new LiveLogCopier({ disk, clock, directory });
   try {
     await log.follow();
     const applied = await copyStore({ dataDir, to }, parts);
@@ -85,7 +85,7 @@ async function copyData(
 
 /** Copies the base tree and the run files. Returns the applied index of the copied tree. */
 async function copyStore(
-  { dataDir, to }: Pick<CopiedPlaces, "dataDir" | "to">,
+  { dataDir, to }: Pick<CopyPaths, "dataDir" | "to">,
   { disk, copyTree }: BackupParts,
 ): Promise<number> {
   await disk.makeDirectory(`${to}/store/runs`);

@@ -5,7 +5,7 @@ import { stat } from "node:fs/promises";
 const address = /^(?:https?:\/\/\S+|(?:\S+@)?(?:[^\s/:@]+|\[[^\s/\]]+\]):\d{1,5}(?:\/\S*)?)$/;
 
 /** Returns true if `from` is a server address and no directory has that name. */
-export async function isServer(from: string): Promise<boolean> {
+export async function isServerAddress(from: string): Promise<boolean> {
   return address.test(from) && !(await isDirectory(from));
 }
 
@@ -13,8 +13,8 @@ export async function isServer(from: string): Promise<boolean> {
  * Returns true if the backup is a single file: the source is a server, or the target is standard
  * output or a ".backup" path that is not a directory.
  */
-export async function isFile(from: string, to: string): Promise<boolean> {
-  if (to === "-" || (await isServer(from))) return true;
+export async function isSingleFileBackup(from: string, to: string): Promise<boolean> {
+  if (to === "-" || (await isServerAddress(from))) return true;
   return to.endsWith(".backup") && !(await isDirectory(to));
 }
 

@@ -9,11 +9,11 @@ import { openSegmentLog } from "../../log/segments/segment-log.ts";
 import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
-import { FollowedLog } from "./followed-log.ts";
+import { LiveLogCopier } from "./followed-log.ts";
 
 const parts = { disk: new RealDisk(), clock: new RealClock(), random: new RealRandom() };
 
-test("FollowedLog copies segments trimmed during the backup, and omits a partly written record", async (t) => {
+test("LiveLogCopier copies segments trimmed during the backup, and omits a partly written record", async (t) => {
   const parent = await mkdtemp(join(tmpdir(), "cronosdb-followed-"));
   t.after(() => rm(parent, { recursive: true }));
   const directory = `${parent}/log`;
@@ -27,7 +27,7 @@ test("FollowedLog copies segments trimmed during the backup, and omits a partly 
     }
   };
   await append(5);
-  const followed = new FollowedLog({ ...parts, directory });
+  const followed = new LiveLogCopier({ ...parts, directory });
   await followed.follow();
   await log.trim(logIndex(5));
   assert.equal(log.first, 5);
@@ -49,7 +49,7 @@ test("FollowedLog copies segments trimmed during the backup, and omits a partly 
   assert.deepEqual(indexes, [1, 2, 3, 4, 5, 6, 7, 8, 9]);
   await copy.close();
 
-  const late = new FollowedLog({ ...parts, directory });
+  const late = new LiveLogCopier({ ...parts, directory });
   await late.follow();
   await assert.rejects(late.copy(to, 3), hasCode("CORRUPTION"));
   await late.close();

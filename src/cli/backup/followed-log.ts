@@ -12,7 +12,7 @@ import { copyFile } from "./copy-file.ts";
 /** The maximum number of attempts to copy the newest segment while its end is being written. */
 const COPIES_MAX = 10;
 
-export class FollowedLog {
+export class LiveLogCopier {
   readonly #disk: Disk;
   readonly #directory: string;
   readonly #segments: PinnedSegments;
@@ -42,7 +42,7 @@ export class FollowedLog {
     }
     for (const index of indexes) await this.#copySegment(index, to);
     for (let copies = 1; ; copies++) {
-      const { last, problem } = await this.#endWell(to);
+      const { last, problem } = await this.#verifyAndTruncate(to);
       if (problem === undefined) return this.#writeEnd(to, last);
       if (copies === COPIES_MAX) throw new CronosError("CORRUPTION", `Log is damaged: ${problem}`);
       await this.#copySegment(indexes.at(-1) ?? 0, to);
@@ -67,7 +67,7 @@ export class FollowedLog {
   }
 
   /** Verifies the copy and truncates a partly written record at the end of its newest segment. */
-  async #endWell(to: string): Promise<{ last: number; problem?: string }> {
+  async #verifyAndTruncate(to: string): Promise<{ last: number; problem?: string }> {
     let last = 0;
     let end: { file: string; bytes: number } | undefined;
     for await (const report of verifySegments(this.#disk, to)) {

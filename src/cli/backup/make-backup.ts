@@ -7,18 +7,18 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { RealDisk } from "../../ports/real-disk.ts";
 import { RealRandom } from "../../ports/real-random.ts";
 import { copyLmdbTree } from "../../store/lmdb/copy-lmdb-tree.ts";
-import { backupData } from "./backup-data.ts";
-import { isServer } from "./backup-kind.ts";
+import { backupDataDirectory } from "./backup-data.ts";
+import { isServerAddress } from "./backup-kind.ts";
 import { emptyDirectory } from "./empty-directory.ts";
 import { openBackup } from "./open-backup.ts";
 import { withProgress } from "./progress.ts";
-import { remoteBackup } from "./remote-backup.ts";
+import { downloadBackup } from "./remote-backup.ts";
 import { saveToFile, saveToStream } from "./save-backup.ts";
 import { restoreBackup } from "../../engine/backup/restore-backup.ts";
 import { listNonMetaShards, isShardedNode } from "../../engine/layout/directories.ts";
 
 /** Copies a data directory; resolves with the last record in the copy. */
-export async function makeCopy(dataDir: string, to: string): Promise<number> {
+export async function backupToDirectory(dataDir: string, to: string): Promise<number> {
   const parts = {
     disk: new RealDisk(),
     clock: new RealClock(),
@@ -28,13 +28,13 @@ export async function makeCopy(dataDir: string, to: string): Promise<number> {
   };
   const further = await listNonMetaShards(parts.disk, dataDir);
   if (further.length === 0 && !(await isShardedNode(parts.disk, dataDir))) {
-    return backupData({ dataDir, to }, parts);
+    return backupDataDirectory({ dataDir, to }, parts);
   }
   const backup = { name: dataDir, chunks: await createBackup(dataDir, parts) };
   return (await restoreBackup([backup], { to }, parts)).last.index;
 }
 
-export interface FileBackup {
+export interface FileBackupOptions {
   /** The path of a data directory, or the address of a server. */
   readonly from: string;
   /** A new file, or - for standard output. */
@@ -43,7 +43,7 @@ export interface FileBackup {
   readonly since?: string | undefined;
 }
 
-export async function makeBackup({ from, to, since }: FileBackup): Promise<BackupSummary> {
+export async function backupToFile({ from, to, since }: FileBackupOptions): Promise<BackupSummary> {
   const disk = new RealDisk();
   const clock = new RealClock();
   if (to === "-" && process.stdout.isTTY) {
@@ -52,8 +52,8 @@ export async function makeBackup({ from, to, since }: FileBackup): Promise<Backu
   }
   const before = since === undefined ? undefined : await readBackup(await openBackup(since));
   const end = before && endOfBackup(before);
-  const chunks = (await isServer(from))
-    ? await remoteBackup(from, end)
+  const chunks = (await isServerAddress(from))
+    ? await downloadBackup(from, end)
     : await createBackup(from, { disk, clock }, end);
   const shown = withProgress(chunks, { terminal: process.stderr, clock });
   return to === "-" ? saveToStream(shown, process.stdout) : saveToFile(shown, to, disk);

@@ -25,13 +25,13 @@ export async function* withProgress(
       if (nowMs - shownMs < INTERVAL_MS) continue;
       shownMs = nowMs;
       const perSecond = (bytes * 1000) / (nowMs - startMs);
-      terminal.write(`\r\u001b[K${megabytes(bytes)}, ${megabytes(perSecond)}/s`);
+      terminal.write(`\r\u001b[K${formatMegabytes(bytes)}, ${formatMegabytes(perSecond)}/s`);
     }
   } finally {
     terminal.write("\r\u001b[K");
   }
 }
 
-export function megabytes(bytes: number): string {
+export function formatMegabytes(bytes: number): string {
   return `${(bytes / 1e6).toFixed(1)} MB`;
 }

@@ -1,34 +1,39 @@
 /** Downloads a backup from a running server over HTTP. */
 import { CronosError } from "../../base/errors.ts";
 import type { BackupEnd } from "../../engine/backup/increment.ts";
-import { errorIn } from "../http-answer.ts";
+import { extractErrorMessage } from "../http-answer.ts";
 import { HttpClient } from "../http-client.ts";
-import { loginOf, targetUrl } from "../http-target.ts";
-import { NoConnection } from "../no-connection.ts";
+import { resolveLogin, parseServerUrl } from "../http-target.ts";
+import { ConnectionError } from "../no-connection.ts";
 
-const ANSWER_MS_MAX = 30_000;
+const RESPONSE_TIMEOUT_MS = 30_000;
 /**
  * The idle timeout of the download. It also runs while the consumer of the backup is not reading.
  */
-const SILENCE_MS_MAX = 300_000;
+const IDLE_TIMEOUT_MS = 300_000;
 
 /** Returns the backup as a byte stream. Rejects with UNAVAILABLE or PERMISSION_DENIED. */
-export async function remoteBackup(
+export async function downloadBackup(
   url: string,
   since?: BackupEnd,
 ): Promise<AsyncIterable<Uint8Array>> {
-  const client = new HttpClient(url, { login: loginOf(targetUrl(url)) });
+  const client = new HttpClient(url, { login: resolveLogin(parseServerUrl(url)) });
   const path = `/api/v1/backup${since === undefined ? "" : queryOf(since)}`;
-  const answer = await client.send({ path, answerMs: ANSWER_MS_MAX }).catch((error: unknown) => {
-    if (!(error instanceof NoConnection)) throw error;
-    const hint = "the URL must be the HTTP interface (port 8080 by default)";
-    throw new NoConnection(`${error.message}; ${hint}`, error.cause);
-  });
+  const answer = await client
+    .send({ path, answerMs: RESPONSE_TIMEOUT_MS })
+    .catch((error: unknown) => {
+      if (!(error instanceof ConnectionError)) throw error;
+      const hint = "the URL must be the HTTP interface (port 8080 by default)";
+      throw new ConnectionError(`${error.message}; ${hint}`, error.cause);
+    });
   const { status, message } = answer;
-  message.setTimeout(SILENCE_MS_MAX, () => message.destroy(new Error("no more data arrives")));
+  message.setTimeout(IDLE_TIMEOUT_MS, () => message.destroy(new Error("no more data arrives")));
   if (status === 200) return answer.bytes();
   const code = status === 401 || status === 403 ? "PERMISSION_DENIED" : "UNAVAILABLE";
-  throw new CronosError(code, `${client.shown} answers ${status}: ${errorIn(await answer.text())}`);
+  throw new CronosError(
+    code,
+    `${client.shown} answers ${status}: ${extractErrorMessage(await answer.text())}`,
+  );
 }
 
 function queryOf({ index, chain, further = [] }: BackupEnd): string {

@@ -9,13 +9,16 @@ import { emptyDirectory } from "./empty-directory.ts";
 import { openBackup } from "./open-backup.ts";
 
 /** Verifies the backup files and checks that they cover the time `at`, without writing anything. */
-export async function checkFiles(paths: readonly string[], at?: number): Promise<BackupSummary> {
+export async function verifyBackupFiles(
+  paths: readonly string[],
+  at?: number,
+): Promise<BackupSummary> {
   const summary = await readBackups(await openAll(paths));
   if (at !== undefined) checkRestorableTime(at, summary);
   return summary;
 }
 
-export async function restoreFiles(
+export async function restoreBackupFiles(
   paths: readonly string[],
   options: RestoreOptions,
 ): Promise<BackupSummary> {

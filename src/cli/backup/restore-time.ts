@@ -7,7 +7,7 @@ const rfc3339 = /^\d{4}-\d\d-\d\d[Tt ]\d\d:\d\d:\d\d(?:\.\d+)?(?:[Zz]|[+-]\d\d:\
 const secondsMax = 1e11;
 
 /** Returns the time in Unix milliseconds, or undefined if the text is not a valid time. */
-export function restoreTime(text: string): number | undefined {
+export function parseRestoreTime(text: string): number | undefined {
   if (/^\d{1,15}(?:\.\d{1,9})?$/.test(text)) {
     const value = Number(text);
     return Math.floor(value < secondsMax ? value * 1000 : value);

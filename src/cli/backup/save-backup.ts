@@ -8,13 +8,17 @@ import { saveBackup } from "../../engine/backup/save-backup.ts";
 import type { Disk } from "../../ports/disk.ts";
 import { exitOnSignal } from "../exit-on-signal.ts";
 
-export type Chunks = AsyncIterable<Uint8Array>;
+export type ByteChunks = AsyncIterable<Uint8Array>;
 
 /**
  * Writes the backup to `path`, and removes the partial file on failure or interruption. Throws
  * ALREADY_EXISTS if the file exists.
  */
-export async function saveToFile(chunks: Chunks, path: string, disk: Disk): Promise<BackupSummary> {
+export async function saveToFile(
+  chunks: ByteChunks,
+  path: string,
+  disk: Disk,
+): Promise<BackupSummary> {
   const directory = dirname(resolve(path));
   const name = basename(path);
   const partName = `${name}.${process.pid}.part`;
@@ -25,8 +29,8 @@ export async function saveToFile(chunks: Chunks, path: string, disk: Disk): Prom
 /**
  * Writes the backup to `output` while verifying it. The output may be incomplete if this rejects.
  */
-export function saveToStream(chunks: Chunks, output: Writable): Promise<BackupSummary> {
-  async function* written(): Chunks {
+export function saveToStream(chunks: ByteChunks, output: Writable): Promise<BackupSummary> {
+  async function* written(): ByteChunks {
     for await (const chunk of chunks) {
       await new Promise<void>((done, fail) => {
         output.write(chunk, (error) => (error ? fail(error) : done()));

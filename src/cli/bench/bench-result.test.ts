@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { benchOptions } from "./bench-options.ts";
-import { formatProgress, formatResult, isClean } from "./bench-result.ts";
+import { formatProgress, formatResult, isCleanRun } from "./bench-result.ts";
 import type { BenchResult } from "./bench-result.ts";
 
 const percentiles = { p50: 1.234, p95: 12.34, p99: 123.4, max: 1234 };
@@ -60,10 +60,10 @@ test("formatProgress is one line", () => {
   assert.equal(line, expected);
 });
 
-test("isClean is false if any event was lost, early, duplicated, foreign or rejected", () => {
-  assert.ok(isClean(clean));
+test("isCleanRun is false if any event was lost, early, duplicated, foreign or rejected", () => {
+  assert.ok(isCleanRun(clean));
   for (const fault of ["lost", "early", "duplicates", "foreign"]) {
-    assert.ok(!isClean({ ...clean, [fault]: 1 }), fault);
+    assert.ok(!isCleanRun({ ...clean, [fault]: 1 }), fault);
   }
-  assert.ok(!isClean({ ...clean, published: { ...clean.published, failures: 1 } }));
+  assert.ok(!isCleanRun({ ...clean, published: { ...clean.published, failures: 1 } }));
 });

@@ -4,21 +4,24 @@
 import { performance } from "node:perf_hooks";
 import { RespError } from "../reply-reader.ts";
 import { RespLink } from "../transfer/resp-link.ts";
-import type { RespCommand, RespPlace } from "../transfer/resp-link.ts";
+import type { RespCommand, RespEndpoint } from "../transfer/resp-link.ts";
 
-export interface Timing {
+export interface BenchTiming {
   /** The time to run before measuring, so that JIT compilation does not distort a short run. */
   readonly warmUpMs: number;
   readonly durationMs: number;
 }
 
 /** Sends one request and returns the number of operations that it completed. */
-export type Loop = () => Promise<number>;
+export type LoopRequest = () => Promise<number>;
 
 /** Returns the commands that a client sends as one pipeline. */
-export type Pipeline = () => RespCommand[];
+export type PipelineFactory = () => RespCommand[];
 
-export async function perSecond(timing: Timing, loops: readonly Loop[]): Promise<number> {
+export async function measureThroughput(
+  timing: BenchTiming,
+  loops: readonly LoopRequest[],
+): Promise<number> {
   await runLoops(timing.warmUpMs, loops);
   const began = performance.now();
   const done = await runLoops(timing.durationMs, loops);
@@ -26,7 +29,7 @@ export async function perSecond(timing: Timing, loops: readonly Loop[]): Promise
 }
 
 /** Repeats each loop for `ms`, at least once. Returns the total number of completed operations. */
-export async function runLoops(ms: number, loops: readonly Loop[]): Promise<number> {
+export async function runLoops(ms: number, loops: readonly LoopRequest[]): Promise<number> {
   let done = 0;
   const began = performance.now();
   const running = loops.map(async (loop) => {
@@ -43,7 +46,7 @@ export async function runLoops(ms: number, loops: readonly Loop[]): Promise<numb
  * Returns one loop per connection. An error reply aborts the measurement, because it would
  * otherwise count as a fast command.
  */
-export function commandLoops(links: readonly RespLink[], pipeline: Pipeline): Loop[] {
+export function commandLoops(links: readonly RespLink[], pipeline: PipelineFactory): LoopRequest[] {
   return links.map((link) => async () => {
     const replies = await link.run(pipeline());
     const refused = replies.find((reply) => reply instanceof RespError);
@@ -52,8 +55,8 @@ export function commandLoops(links: readonly RespLink[], pipeline: Pipeline): Lo
   });
 }
 
-export async function withLinks<T>(
-  place: RespPlace,
+export async function withRespConnections<T>(
+  place: RespEndpoint,
   count: number,
   use: (links: readonly RespLink[]) => Promise<T>,
 ): Promise<T> {
@@ -67,7 +70,7 @@ export async function withLinks<T>(
 }
 
 /** Parses a "host:port" address. */
-export function placeOf(address: string): RespPlace {
+export function parseRespAddress(address: string): RespEndpoint {
   const { hostname, port } = new URL(`redis://${address}`);
   return { host: hostname.replace(/^\[|\]$/g, ""), port: Number(port) };
 }

@@ -4,8 +4,8 @@
  * fields of an event, as written by event-frames.ts. All later fields are skipped.
  */
 import { ProtobufReader } from "../../base/protobuf.ts";
-import { idBytes, readDigits } from "./event-frames.ts";
-import { framed } from "./grpc-connection.ts";
+import { eventIdLength, readDigits } from "./event-frames.ts";
+import { frameGrpcMessage } from "./grpc-connection.ts";
 
 const eventTag = (1 << 3) | 2;
 const deliveryIdTag = (2 << 3) | 2;
@@ -29,7 +29,7 @@ export class DeliveryReader {
 
   constructor(run: string) {
     this.#run = Buffer.from(`${run}-`);
-    this.#idBytes = idBytes(run);
+    this.#idBytes = eventIdLength(run);
   }
 
   /** Reads a delivery and returns the framed AckRequest for it. */
@@ -43,7 +43,7 @@ export class DeliveryReader {
       // The field has the same number and type in AckRequest, so its bytes are reused.
       else if (tag === deliveryIdTag) deliveryId = message.subarray(start, reader.at);
     }
-    return framed(Buffer.concat([deliveryId, successField]));
+    return frameGrpcMessage(Buffer.concat([deliveryId, successField]));
   }
 
   #readEvent(message: Buffer, lengthAt: number, end: number): void {

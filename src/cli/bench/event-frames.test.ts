@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { EventMessage } from "../../protocols/grpc/messages/messages.ts";
 import { messageDefinition } from "../../protocols/grpc/messages/proto-file.ts";
-import { EventFrames, idBytes, readDigits } from "./event-frames.ts";
+import { EventFrames, eventIdLength, readDigits } from "./event-frames.ts";
 
 const options = { run: "abc123", topic: "bench-abc123", payloadBytes: 256, count: 100 };
 
@@ -20,7 +20,7 @@ test("EventFrames.fill makes a batch that protobuf reads", () => {
     assert.equal(events.length, 100);
     events.forEach((event, index) => {
       assert.equal(event.message_id, `abc123-${String(first + index).padStart(10, "0")}`);
-      assert.equal(event.message_id.length, idBytes(options.run));
+      assert.equal(event.message_id.length, eventIdLength(options.run));
       assert.equal(event.schedule_ts, dueAt);
       assert.equal(event.topic, "bench-abc123");
       assert.equal(event.payload.length, 256);

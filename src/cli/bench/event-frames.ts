@@ -5,7 +5,7 @@
  * The id of an event is "<run>-<ten digits>"; the digits are its number in the run.
  */
 import { encodeBytesField, encodeVarintField, writeVarint } from "../../base/protobuf.ts";
-import { frameHeaderBytes, framed } from "./grpc-connection.ts";
+import { frameHeaderBytes, frameGrpcMessage } from "./grpc-connection.ts";
 
 const numberDigits = 10;
 /** The length of a due time as a varint. Six bytes cover all times from 2005 to 2109. */
@@ -33,7 +33,7 @@ export class EventFrames {
     const event = encodeEvent(options);
     // The events are field 1 in all three request types.
     const field = encodeBytesField(1, event);
-    this.bytes = framed(Buffer.concat(new Array<Buffer>(options.count).fill(field)));
+    this.bytes = frameGrpcMessage(Buffer.concat(new Array<Buffer>(options.count).fill(field)));
     this.#count = options.count;
     this.#stride = field.length;
     const eventStart = frameHeaderBytes + field.length - event.length;
@@ -66,7 +66,7 @@ export function readDigits(bytes: Uint8Array, at: number): number {
 }
 
 /** Returns the length of this run's event ids. */
-export function idBytes(run: string): number {
+export function eventIdLength(run: string): number {
   return run.length + 1 + numberDigits;
 }
 

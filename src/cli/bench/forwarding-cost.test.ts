@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { shownCost, usedUs } from "./forwarding-cost.ts";
+import { formatCpuCost, parseCpuMicros } from "./forwarding-cost.ts";
 
-test("usedUs() sums system and user time, excluding child processes", () => {
+test("parseCpuMicros() sums system and user time, excluding child processes", () => {
   const info = "# CPU\r\nused_cpu_sys:0.500000\r\nused_cpu_user:2.250000\r\n";
-  assert.equal(usedUs(`${info}used_cpu_user_children:9.000000\r\n`), 2_750_000);
-  assert.equal(usedUs("# CPU\r\n"), 0);
+  assert.equal(parseCpuMicros(`${info}used_cpu_user_children:9.000000\r\n`), 2_750_000);
+  assert.equal(parseCpuMicros("# CPU\r\n"), 0);
 });
 
-test("shownCost() shows the ratio, or explains why it is unavailable", () => {
-  const shown = shownCost({ directUs: 10, forwardedUs: 12.5 });
+test("formatCpuCost() shows the ratio, or explains why it is unavailable", () => {
+  const shown = formatCpuCost({ directUs: 10, forwardedUs: 12.5 });
   assert.equal(shown, "10.0 µs direct, 12.5 µs forwarded (1.25 ×)");
-  assert.match(shownCost(null), /^not available: .*no CPU time/);
+  assert.match(formatCpuCost(null), /^not available: .*no CPU time/);
 });

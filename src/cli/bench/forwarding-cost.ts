@@ -8,51 +8,60 @@
  */
 import { assert, must } from "../../base/assert.ts";
 import type { RespCommand, RespLink } from "../transfer/resp-link.ts";
-import { commandLoops, placeOf, runLoops, withLinks } from "./closed-loops.ts";
-import type { Timing } from "./closed-loops.ts";
-import type { Addresses } from "./own-server.ts";
-import { ownerPorts } from "./shard-layout.ts";
-import { anyKey, KEYS, TAGS, VALUE } from "./shard-loads.ts";
+import { commandLoops, parseRespAddress, runLoops, withRespConnections } from "./closed-loops.ts";
+import type { BenchTiming } from "./closed-loops.ts";
+import type { BenchServerAddresses } from "./own-server.ts";
+import { fetchKeyPortLookup } from "./shard-layout.ts";
+import { randomBenchKey, BENCH_KEY_COUNT, BENCH_HASH_TAGS, BENCH_VALUE } from "./shard-loads.ts";
 
 const CLIENTS = 50;
-export const FORWARDED_DEPTH = 16;
+export const FORWARDING_PIPELINE_DEPTH = 16;
 /**
  * The number of rounds. Direct and forwarded runs alternate, so that background load affects both
  * equally.
  */
-const TURNS = 5;
+const ROUNDS = 5;
 const ways = ["directUs", "forwardedUs"] as const;
 
 /** The CPU time per command, in microseconds. */
-export type Cost = Readonly<Record<(typeof ways)[number], number>>;
+export type CommandCpuCost = Readonly<Record<(typeof ways)[number], number>>;
 /**
  * The costs of SET and GET. A cost is null if no CPU time was reported, which can happen in a short
  * run on a system with a coarse clock.
  */
-export type ForwardingCost = Readonly<Record<"SET" | "GET", Cost | null>>;
+export type ForwardingCost = Readonly<Record<"SET" | "GET", CommandCpuCost | null>>;
 
-type Clients = Readonly<Record<keyof Cost | "observer", readonly RespLink[]>>;
+type Clients = Readonly<Record<keyof CommandCpuCost | "observer", readonly RespLink[]>>;
 
 /** Measures the forwarding cost. The server must have two shards and no move in progress. */
-export async function forwardingCost(server: Addresses, timing: Timing): Promise<ForwardingCost> {
-  const shared = placeOf(server.resp);
-  const portOf = await ownerPorts(server);
-  const [tag, otherTag] = TAGS;
+export async function measureForwardingCost(
+  server: BenchServerAddresses,
+  timing: BenchTiming,
+): Promise<ForwardingCost> {
+  const shared = parseRespAddress(server.resp);
+  const portOf = await fetchKeyPortLookup(server);
+  const [tag, otherTag] = BENCH_HASH_TAGS;
   assert(portOf(tag) !== portOf(otherTag), "The tags must be on two shards");
   const measure = async (clients: Clients): Promise<ForwardingCost> => {
     for (const link of ways.flatMap((way) => clients[way])) {
       await link.ask(["SESSION.ATTRIBUTE", "SET", "routing", "server"]);
     }
     // Write all keys first, so that each GET finds a value however short the run is.
-    const all = Array.from({ length: KEYS }, (_, at) => [`${tag}key:${at}`, VALUE]);
+    const all = Array.from({ length: BENCH_KEY_COUNT }, (_, at) => [
+      `${tag}key:${at}`,
+      BENCH_VALUE,
+    ]);
     await must(clients.directUs[0]).ask(["MSET", ...all.flat()]);
     // Measure reads first, or they would be charged for the store's background work after writes.
-    const GET = await costOf(clients, timing, () => ["GET", tag + anyKey()]);
-    return { SET: await costOf(clients, timing, () => ["SET", tag + anyKey(), VALUE]), GET };
+    const GET = await costOf(clients, timing, () => ["GET", tag + randomBenchKey()]);
+    return {
+      SET: await costOf(clients, timing, () => ["SET", tag + randomBenchKey(), BENCH_VALUE]),
+      GET,
+    };
   };
-  return withLinks(shared, 1, (observer) =>
-    withLinks({ ...shared, port: portOf(tag) }, CLIENTS, (directUs) =>
-      withLinks({ ...shared, port: portOf(otherTag) }, CLIENTS, (forwardedUs) =>
+  return withRespConnections(shared, 1, (observer) =>
+    withRespConnections({ ...shared, port: portOf(tag) }, CLIENTS, (directUs) =>
+      withRespConnections({ ...shared, port: portOf(otherTag) }, CLIENTS, (forwardedUs) =>
         measure({ observer, directUs, forwardedUs }),
       ),
     ),
@@ -61,18 +70,20 @@ export async function forwardingCost(server: Addresses, timing: Timing): Promise
 
 async function costOf(
   clients: Clients,
-  timing: Timing,
+  timing: BenchTiming,
   command: () => RespCommand,
-): Promise<Cost | null> {
-  const pipeline = (): RespCommand[] => Array.from({ length: FORWARDED_DEPTH }, command);
-  const run = (way: keyof Cost, ms: number) => runLoops(ms, commandLoops(clients[way], pipeline));
-  const used = async () => usedUs(String(await must(clients.observer[0]).ask(["INFO", "cpu"])));
+): Promise<CommandCpuCost | null> {
+  const pipeline = (): RespCommand[] => Array.from({ length: FORWARDING_PIPELINE_DEPTH }, command);
+  const run = (way: keyof CommandCpuCost, ms: number) =>
+    runLoops(ms, commandLoops(clients[way], pipeline));
+  const used = async () =>
+    parseCpuMicros(String(await must(clients.observer[0]).ask(["INFO", "cpu"])));
   for (const way of ways) await run(way, timing.warmUpMs / ways.length);
   const sums = { directUs: { us: 0, count: 0 }, forwardedUs: { us: 0, count: 0 } };
-  for (let turn = 0; turn < TURNS; turn++) {
+  for (let turn = 0; turn < ROUNDS; turn++) {
     for (const way of ways) {
       const before = await used();
-      sums[way].count += await run(way, timing.durationMs / TURNS);
+      sums[way].count += await run(way, timing.durationMs / ROUNDS);
       sums[way].us += (await used()) - before;
     }
   }
@@ -81,12 +92,12 @@ async function costOf(
 }
 
 /** Returns the CPU time in an INFO reply, in microseconds, or 0 if the reply has none. */
-export function usedUs(info: string): number {
+export function parseCpuMicros(info: string): number {
   const times = Array.from(info.matchAll(/^used_cpu_(?:sys|user):([\d.]+)/gm));
   return times.reduce((sum, [, seconds]) => sum + Number(seconds) * 1e6, 0);
 }
 
-export function shownCost(cost: Cost | null): string {
+export function formatCpuCost(cost: CommandCpuCost | null): string {
   if (cost === null) return "not available: this system reported no CPU time";
   const { directUs, forwardedUs } = cost;
   const ratio = (forwardedUs / directUs).toFixed(2);

@@ -4,13 +4,13 @@ import fc from "fast-check";
 import { serveFakeEvents } from "../../../test/support/grpc-fixture.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
-import { FrameReader, GrpcConnection, framed } from "./grpc-connection.ts";
+import { FrameReader, GrpcConnection, frameGrpcMessage } from "./grpc-connection.ts";
 
 test("FrameReader finds every message however the bytes are split", () => {
   const messages = fc.array(fc.uint8Array({ maxLength: 20 }), { maxLength: 8 });
   fc.assert(
     fc.property(messages, fc.array(fc.nat({ max: 12 })), (sent, cuts) => {
-      const bytes = Buffer.concat(sent.map(framed));
+      const bytes = Buffer.concat(sent.map(frameGrpcMessage));
       const found: number[][] = [];
       const reader = new FrameReader((message) => found.push([...message]));
       let at = 0;
@@ -38,10 +38,13 @@ test("GrpcConnection calls a gRPC server and converts failure statuses to errors
     encodeBytesField(4, "t"),
   ]);
   const path = "/cronos_db.EventService/Publish";
-  const answer = await connection.call(path, framed(encodeBytesField(1, event)));
+  const answer = await connection.call(path, frameGrpcMessage(encodeBytesField(1, event)));
   assert.deepEqual([...answer.subarray(0, 2)], [8, 1]);
   assert.equal(events.stored.get("t/a")?.at, 5);
-  const missing = connection.call("/cronos_db.EventService/GetEvent", framed(Buffer.alloc(0)));
+  const missing = connection.call(
+    "/cronos_db.EventService/GetEvent",
+    frameGrpcMessage(Buffer.alloc(0)),
+  );
   await assert.rejects(missing, /NOT_FOUND: Get event/);
 });
 

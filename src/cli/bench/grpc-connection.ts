@@ -147,7 +147,7 @@ export class FrameReader {
 }
 
 /** Returns the message prefixed with a gRPC frame header. */
-export function framed(message: Uint8Array): Buffer {
+export function frameGrpcMessage(message: Uint8Array): Buffer {
   const out = Buffer.allocUnsafe(frameHeaderBytes + message.length);
   out[0] = 0;
   out.writeUInt32BE(message.length, 1);

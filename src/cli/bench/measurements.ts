@@ -3,7 +3,7 @@
  * parsing flags does not import the workloads.
  */
 
-export const measurements = [
+export const measurementNames = [
   "sets",
   "transactions",
   "events",
@@ -12,4 +12,4 @@ export const measurements = [
   "forwarding",
   "move",
 ] as const;
-export type Measurement = (typeof measurements)[number];
+export type MeasurementName = (typeof measurementNames)[number];

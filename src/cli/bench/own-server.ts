@@ -10,18 +10,18 @@ import { createInterface } from "node:readline";
 import { CronosError } from "../../base/errors.ts";
 
 /** The server's "host:port" address for each protocol. */
-export type Addresses = Readonly<Record<"grpc" | "http" | "resp", string>>;
+export type BenchServerAddresses = Readonly<Record<"grpc" | "http" | "resp", string>>;
 
-export interface ServerPlan {
+export interface TemporaryServerOptions {
   readonly program: string;
   /** The directory in which the temporary data directory is created. */
   readonly parent: string;
   readonly processes: number;
 }
 
-export async function withOwnServer<T>(
-  { program, parent, processes }: ServerPlan,
-  use: (addresses: Addresses) => Promise<T>,
+export async function withTemporaryServer<T>(
+  { program, parent, processes }: TemporaryServerOptions,
+  use: (addresses: BenchServerAddresses) => Promise<T>,
 ): Promise<T> {
   const folder = mkdtempSync(join(parent, "cronosdb-bench-"));
   const ports = ["grpc", "http", "resp"].flatMap((name) => [`--${name}-addr`, "127.0.0.1:0"]);
@@ -40,7 +40,7 @@ export async function withOwnServer<T>(
   try {
     const ready = once(createInterface(server.stdout), "line") as Promise<[string]>;
     const [line] = await Promise.race([ready, ended.then(() => [])]);
-    if (line !== undefined) return await use(JSON.parse(line) as Addresses);
+    if (line !== undefined) return await use(JSON.parse(line) as BenchServerAddresses);
     throw new CronosError("UNAVAILABLE", `A server for the benchmark did not start: ${lastLine}`);
   } finally {
     server.kill("SIGTERM");

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { benchOptions } from "./bench-options.ts";
-import { pacer } from "./pacer.ts";
-import { Tally } from "./tally.ts";
+import { createPacer } from "./pacer.ts";
+import { EventTally } from "./tally.ts";
 
-test("pacer() starts calls at its rate until the duration is over", async (t) => {
+test("createPacer() starts calls at its rate until the duration is over", async (t) => {
   let now = 0;
   t.mock.method(performance, "now", () => now);
   t.mock.timers.enable({ apis: ["setTimeout"] });
   const options = benchOptions("lag", { rate: 5_000, batch: 100, durationMs: 300 });
-  const next = pacer(options, new Tally());
+  const next = createPacer(options, new EventTally());
   const starts: number[] = [];
   const publishing = (async () => {
     while (await next()) starts.push(now);

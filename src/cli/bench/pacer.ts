@@ -3,16 +3,16 @@
  * or event limit is reached.
  */
 import type { BenchOptions } from "./bench-options.ts";
-import type { Tally } from "./tally.ts";
+import type { EventTally } from "./tally.ts";
 
 /**
  * Returns a function that waits until the next call is due, and returns false when the run is over.
  * At a fixed rate the start times are set in advance, so missed calls are sent immediately and a
  * slow server does not lower the load.
  */
-export function pacer(
+export function createPacer(
   options: Pick<BenchOptions, "batch" | "durationMs" | "events" | "rate">,
-  tally: Pick<Tally, "taken">,
+  tally: Pick<EventTally, "taken">,
 ): () => boolean | Promise<boolean> {
   const start = performance.now();
   const isOver = (): boolean =>

@@ -10,7 +10,7 @@ import type { BenchOptions } from "./bench-options.ts";
 import { EventFrames } from "./event-frames.ts";
 import type { GrpcConnection } from "./grpc-connection.ts";
 import type { Histogram } from "./histogram.ts";
-import type { Tally } from "./tally.ts";
+import type { EventTally } from "./tally.ts";
 
 const paths = {
   batch: "/cronos_db.EventService/PublishBatch",
@@ -22,11 +22,11 @@ const paths = {
 const failurePauseMs = 100;
 
 /** The state shared by all publishers of a run. */
-export interface PublishJob {
+export interface PublisherState {
   readonly options: BenchOptions;
   readonly run: string;
   nextTopic(): string;
-  readonly tally: Tally;
+  readonly tally: EventTally;
   readonly latency: Histogram;
   /** Returns the due time, in Unix milliseconds, for events that are published now. */
   dueAt(): number;
@@ -40,7 +40,7 @@ export interface PublishJob {
 }
 
 /** Makes unary publish calls, one at a time, until the run is over. */
-export async function publishCalls(job: PublishJob, connection: GrpcConnection): Promise<void> {
+export async function publishCalls(job: PublisherState, connection: GrpcConnection): Promise<void> {
   const { options, tally } = job;
   const frames = framesOf(job);
   const path = paths[options.call];
@@ -61,7 +61,7 @@ export async function publishCalls(job: PublishJob, connection: GrpcConnection):
 }
 
 /** Keeps `window` messages in flight until the run is over. Resolves after the last response. */
-export function publishStream(job: PublishJob, connection: GrpcConnection): Promise<void> {
+export function publishStream(job: PublisherState, connection: GrpcConnection): Promise<void> {
   return new Promise((resolve, reject) => {
     const stream = new WindowedStream(job, (handlers) =>
       connection.stream(paths.stream, {
@@ -80,15 +80,15 @@ interface Message {
 }
 
 class WindowedStream {
-  readonly #job: PublishJob;
+  readonly #job: PublisherState;
   readonly #stream: ClientHttp2Stream;
   readonly #idle: Message[];
-  #underWay: Message[] = [];
-  #underWayAt = 0;
+  #inFlight: Message[] = [];
+  #inFlightAt = 0;
   #over = false;
 
   constructor(
-    job: PublishJob,
+    job: PublisherState,
     open: (handlers: { message(answer: Buffer): void; flushed(): void }) => ClientHttp2Stream,
   ) {
     this.#job = job;
@@ -118,11 +118,11 @@ class WindowedStream {
       message.first = tally.take(options.batch);
       message.start = performance.now();
       message.frames.fill(message.first, this.#job.dueAt());
-      this.#underWay.push(message);
+      this.#inFlight.push(message);
       outgoing.push(message.frames.bytes);
     }
     if (outgoing.length > 0) this.#stream.write(Buffer.concat(outgoing));
-    if (this.#over && this.#underWay.length === this.#underWayAt) this.#stream.end();
+    if (this.#over && this.#inFlight.length === this.#inFlightAt) this.#stream.end();
   }
 
   #answered(response: Buffer): void {
@@ -131,18 +131,18 @@ class WindowedStream {
   }
 
   #receipt(answer: Uint8Array): void {
-    const message = this.#underWay[this.#underWayAt++];
+    const message = this.#inFlight[this.#inFlightAt++];
     if (message === undefined) return;
-    if (this.#underWayAt > 1024) {
-      this.#underWay = this.#underWay.slice(this.#underWayAt);
-      this.#underWayAt = 0;
+    if (this.#inFlightAt > 1024) {
+      this.#inFlight = this.#inFlight.slice(this.#inFlightAt);
+      this.#inFlightAt = 0;
     }
     recordAnswer(this.#job, { answer, first: message.first, start: message.start });
     this.#idle.push(message);
   }
 }
 
-function framesOf({ run, nextTopic, options }: PublishJob): EventFrames {
+function framesOf({ run, nextTopic, options }: PublisherState): EventFrames {
   const topic = nextTopic();
   return new EventFrames({ run, topic, payloadBytes: options.payloadBytes, count: options.batch });
 }
@@ -158,7 +158,7 @@ interface Answer {
  * Records the latency and outcome of a response. The outcome is PublishResponse.success, or
  * published_count of a PublishBatchResponse or PublishReceipt.
  */
-function recordAnswer(job: PublishJob, { answer, first, start }: Answer): void {
+function recordAnswer(job: PublisherState, { answer, first, start }: Answer): void {
   job.latency.record(performance.now() - start);
   job.calls++;
   const stored = job.options.call === "single" ? field(answer, 1) : field(answer, 3);

@@ -10,19 +10,19 @@ import type { CronosError } from "../../base/errors.ts";
 import { encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 import type { BenchOptions } from "./bench-options.ts";
 import type { BenchReporter, BenchResult } from "./bench-result.ts";
-import { GrpcConnection, framed } from "./grpc-connection.ts";
+import { GrpcConnection, frameGrpcMessage } from "./grpc-connection.ts";
 import { Histogram } from "./histogram.ts";
-import { pacer } from "./pacer.ts";
+import { createPacer } from "./pacer.ts";
 import { percentiles } from "./percentiles.ts";
-import type { PublishJob } from "./publisher.ts";
+import type { PublisherState } from "./publisher.ts";
 import { publishCalls, publishStream } from "./publisher.ts";
 import { Subscriber } from "./subscriber.ts";
-import { Tally } from "./tally.ts";
+import { EventTally } from "./tally.ts";
 
 const progressMs = 1_000;
 
 /** Timeout after the last received event; due events that have not arrived by then are lost. */
-const patienceMs = 15_000;
+const receiveTimeoutMs = 15_000;
 
 /** Runs a workload to its end. Rejects when the server cannot be reached or a stream breaks. */
 export async function runBench(
@@ -42,7 +42,7 @@ class Bench {
   readonly #reporter: BenchReporter;
   readonly #run = randomBytes(3).toString("hex");
   readonly #topics: readonly string[];
-  readonly #tally = new Tally();
+  readonly #tally = new EventTally();
   readonly #latency = new Histogram();
   readonly #lag = new Histogram();
   readonly #connections: GrpcConnection[] = [];
@@ -63,14 +63,14 @@ class Bench {
     const startedAt = Date.now();
     const dueAt = startedAt + this.#options.delayMs;
     let turn = 0;
-    const job: PublishJob = {
+    const job: PublisherState = {
       options: this.#options,
       run: this.#run,
       nextTopic: () => this.#topics[turn++ % this.#topics.length] ?? "",
       tally: this.#tally,
       latency: this.#latency,
       dueAt: () => (this.#options.sameDue ? dueAt : Date.now() + this.#options.delayMs),
-      next: pacer(this.#options, this.#tally),
+      next: createPacer(this.#options, this.#tally),
       calls: 0,
       refused: 0,
       failures: 0,
@@ -81,7 +81,7 @@ class Bench {
     try {
       await this.#publish(job);
       const publishedAt = Date.now();
-      await this.#waitForTheRest();
+      await this.#waitForDeliveries();
       return this.#result({ job, startedAt, publishedAt });
     } finally {
       clearInterval(progress);
@@ -121,7 +121,7 @@ class Bench {
     }
   }
 
-  async #publish(job: PublishJob): Promise<void> {
+  async #publish(job: PublisherState): Promise<void> {
     const publish = this.#options.call === "stream" ? publishStream : publishCalls;
     await Promise.all(
       Array.from({ length: this.#options.publishers }, (_, index) => {
@@ -134,7 +134,7 @@ class Bench {
   }
 
   /** Waits until all stored events are received and acknowledged, or until progress stops. */
-  async #waitForTheRest(): Promise<void> {
+  async #waitForDeliveries(): Promise<void> {
     if (this.#subscribers.length === 0) return;
     let progressAt = Date.now() + this.#options.delayMs;
     let last = -1;
@@ -146,7 +146,7 @@ class Bench {
       if (acknowledged + this.#tally.received !== last) {
         last = acknowledged + this.#tally.received;
         progressAt = Math.max(progressAt, Date.now());
-      } else if (Date.now() - progressAt > patienceMs) return;
+      } else if (Date.now() - progressAt > receiveTimeoutMs) return;
       await new Promise((resolve) => setTimeout(resolve, 5));
     }
   }
@@ -178,7 +178,7 @@ class Bench {
   }
 
   #result(times: {
-    readonly job: PublishJob;
+    readonly job: PublisherState;
     readonly startedAt: number;
     readonly publishedAt: number;
   }): BenchResult {
@@ -225,7 +225,7 @@ class Bench {
   }
 
   async #call(path: string, request: Buffer): Promise<void> {
-    await this.#connections[0]?.call(path, framed(request));
+    await this.#connections[0]?.call(path, frameGrpcMessage(request));
   }
 }
 

@@ -8,12 +8,12 @@ import { CronosError } from "../../base/errors.ts";
 import type { ShardsStatus } from "../../sharding/shard-control.ts";
 import { readShards } from "../cluster/remote-shards.ts";
 import { RespLink } from "../transfer/resp-link.ts";
-import { placeOf } from "./closed-loops.ts";
-import type { Addresses } from "./own-server.ts";
+import { parseRespAddress } from "./closed-loops.ts";
+import type { BenchServerAddresses } from "./own-server.ts";
 
 /** The polling interval, which is also the maximum error in the measured duration of a move. */
-const LOOK_MS = 50;
-const REST_MS_MAX = 60_000;
+const POLL_MS = 50;
+const SETTLE_TIMEOUT_MS = 60_000;
 
 /** A row of CLUSTER SLOTS. */
 type SlotsRow = readonly [first: number, last: number, owner: readonly [Buffer, number]];
@@ -22,8 +22,11 @@ type SlotsRow = readonly [first: number, last: number, owner: readonly [Buffer, 
  * Waits until all shards are up and no slots are moving. A new multi-process server reports that it
  * is ready before its shards have received their slots.
  */
-export async function whenAtRest(server: Addresses, msMax = REST_MS_MAX): Promise<ShardsStatus> {
-  for (const until = performance.now() + msMax; ; await sleep(LOOK_MS)) {
+export async function waitForStableShards(
+  server: BenchServerAddresses,
+  msMax = SETTLE_TIMEOUT_MS,
+): Promise<ShardsStatus> {
+  for (const until = performance.now() + msMax; ; await sleep(POLL_MS)) {
     const status = await readShards(`http://${server.http}`);
     if (!status.isMoving && status.shards.every(({ isUp }) => isUp)) return status;
     if (performance.now() < until) continue;
@@ -33,8 +36,10 @@ export async function whenAtRest(server: Addresses, msMax = REST_MS_MAX): Promis
 }
 
 /** Returns a function that maps a key to the port of the shard that currently owns it. */
-export async function ownerPorts(server: Addresses): Promise<(key: string) => number> {
-  const link = await RespLink.open(placeOf(server.resp));
+export async function fetchKeyPortLookup(
+  server: BenchServerAddresses,
+): Promise<(key: string) => number> {
+  const link = await RespLink.open(parseRespAddress(server.resp));
   const reply = await link.ask(["CLUSTER", "SLOTS"]).finally(() => link.close());
   const rows = reply as readonly SlotsRow[];
   return (key) => {

@@ -3,20 +3,25 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { CronosError } from "../../base/errors.ts";
 import { HttpClient } from "../http-client.ts";
 import { benchOptions } from "./bench-options.ts";
-import { isClean } from "./bench-result.ts";
-import { commandLoops, perSecond, placeOf, withLinks } from "./closed-loops.ts";
-import type { Pipeline, Timing } from "./closed-loops.ts";
-import type { Addresses } from "./own-server.ts";
+import { isCleanRun } from "./bench-result.ts";
+import {
+  commandLoops,
+  measureThroughput,
+  parseRespAddress,
+  withRespConnections,
+} from "./closed-loops.ts";
+import type { PipelineFactory, BenchTiming } from "./closed-loops.ts";
+import type { BenchServerAddresses } from "./own-server.ts";
 import { runBench } from "./run-bench.ts";
 
 const CONNECTIONS = 12;
 /**
  * The number of keys. It is small so that the store's bursts of background work do not dominate.
  */
-export const KEYS = 10_000;
+export const BENCH_KEY_COUNT = 10_000;
 /** Two hash tags that map to different shards. With two shards, the first tag maps to shard 0. */
-export const TAGS = ["{b}", "{a}"] as const;
-export const VALUE = "x".repeat(64);
+export const BENCH_HASH_TAGS = ["{b}", "{a}"] as const;
+export const BENCH_VALUE = "x".repeat(64);
 const DEPTH = 64;
 /**
  * A transaction waits for several disk writes, so few clients would measure latency, not
@@ -35,21 +40,24 @@ const QUERIED_BODIES = 90;
 const ALL_QUERIED_FROM_MS = 1_000;
 const BEGIN_S = Date.UTC(2024, 0, 1) / 1_000;
 
-export type Load = (server: Addresses, timing: Timing) => Promise<number>;
+export type ShardWorkload = (server: BenchServerAddresses, timing: BenchTiming) => Promise<number>;
 
-const sets: Load = (server, timing) => {
-  const pipeline = () => Array.from({ length: DEPTH }, () => ["SET", anyKey(), VALUE]);
+const sets: ShardWorkload = (server, timing) => {
+  const pipeline = () =>
+    Array.from({ length: DEPTH }, () => ["SET", randomBenchKey(), BENCH_VALUE]);
   return commands(server, { timing, clients: CONNECTIONS, pipeline });
 };
 
 /** Runs MSET on two keys, which are on different shards if the server has several. */
-export const transactions: Load = (server, timing) => {
-  const pipeline = () => [["MSET", ...TAGS.flatMap((tag) => [tag + anyKey(), VALUE])]];
+export const transactionWorkload: ShardWorkload = (server, timing) => {
+  const pipeline = () => [
+    ["MSET", ...BENCH_HASH_TAGS.flatMap((tag) => [tag + randomBenchKey(), BENCH_VALUE])],
+  ];
   return commands(server, { timing, clients: TRANSACTION_CLIENTS, pipeline });
 };
 
 /** Publishes events. The topics are distributed across the shards during the warm-up. */
-const events: Load = async (server, timing) => {
+const events: ShardWorkload = async (server, timing) => {
   const address = server.grpc;
   const load = { topics: 12, publishers: 48, connections: CONNECTIONS, subscribers: 0 };
   const times = { delayMs: 3_600_000, durationMs: timing.warmUpMs + timing.durationMs };
@@ -57,27 +65,27 @@ const events: Load = async (server, timing) => {
   const running = runBench(benchOptions("harness", { address, ...load, ...times }), {
     progress: (progress) => void (progress.elapsedMs <= timing.warmUpMs && (warm = progress)),
   });
-  const [result] = await Promise.all([running, spreadTopics(server, load.topics, running)]);
-  if (!isClean(result)) throw new CronosError("UNAVAILABLE", "The server has refused events");
+  const [result] = await Promise.all([running, distributeTopics(server, load.topics, running)]);
+  if (!isCleanRun(result)) throw new CronosError("UNAVAILABLE", "The server has refused events");
   const { published } = result;
   return ((published.events - warm.stored) * 1_000) / (published.ms - warm.elapsedMs);
 };
 
-const values: Load = async (server, timing) => {
+const values: ShardWorkload = async (server, timing) => {
   await post(server, "/query?q=CREATE+DATABASE+written");
   let bodies = 0;
   const write = async (): Promise<number> => {
     await post(server, "/write?db=written&precision=s", bodyOf(bodies++));
     return BODY_POINTS * HOSTS * FIELDS.length;
   };
-  return perSecond(
+  return measureThroughput(
     timing,
     Array.from({ length: CONNECTIONS }, () => write),
   );
 };
 
 /** Runs the TSBS query double-groupby-all: the mean of all fields by hour and host. */
-const queries: Load = async (server, timing) => {
+const queries: ShardWorkload = async (server, timing) => {
   await post(server, "/query?q=CREATE+DATABASE+asked");
   const share = Math.min(1, timing.durationMs / ALL_QUERIED_FROM_MS);
   for (let body = 0; body < QUERIED_BODIES * share; body++) {
@@ -89,12 +97,12 @@ const queries: Load = async (server, timing) => {
   const text = `SELECT ${means.join()} FROM cpu WHERE ${range} GROUP BY time(1h), host`;
   const path = `/query?db=asked&q=${encodeURIComponent(text)}`;
   const ask = () => post(server, path).then(() => 1);
-  return perSecond(timing, [ask, ask, ask, ask]);
+  return measureThroughput(timing, [ask, ask, ask, ask]);
 };
 
-export const shardLoads = [
+export const shardWorkloads = [
   { name: "sets", title: "SET/s", load: sets },
-  { name: "transactions", title: "MSET/s of two keys", load: transactions },
+  { name: "transactions", title: "MSET/s of two keys", load: transactionWorkload },
   { name: "events", title: "events/s published", load: events },
   { name: "values", title: "values/s written", load: values },
   { name: "queries", title: "double-groupby-all/s", load: queries },
@@ -104,8 +112,8 @@ export const shardLoads = [
  * Waits until `count` topics exist, then distributes them evenly across the shards. The server's
  * automatic balancing would take longer. Gives up when `load` settles.
  */
-export async function spreadTopics(
-  server: Pick<Addresses, "http">,
+export async function distributeTopics(
+  server: Pick<BenchServerAddresses, "http">,
   count: number,
   load: Promise<unknown>,
 ): Promise<void> {
@@ -130,15 +138,19 @@ export async function spreadTopics(
 }
 
 function commands(
-  { resp }: Addresses,
-  load: { readonly timing: Timing; readonly clients: number; readonly pipeline: Pipeline },
+  { resp }: BenchServerAddresses,
+  load: {
+    readonly timing: BenchTiming;
+    readonly clients: number;
+    readonly pipeline: PipelineFactory;
+  },
 ): Promise<number> {
-  return withLinks(placeOf(resp), load.clients, (links) => {
-    return perSecond(load.timing, commandLoops(links, load.pipeline));
+  return withRespConnections(parseRespAddress(resp), load.clients, (links) => {
+    return measureThroughput(load.timing, commandLoops(links, load.pipeline));
   });
 }
 
-async function post({ http }: Addresses, path: string, body = ""): Promise<void> {
+async function post({ http }: BenchServerAddresses, path: string, body = ""): Promise<void> {
   const answer = await new HttpClient(http).send({ path, body });
   const text = await answer.text();
   if (answer.ok && !text.includes('"error"')) return;
@@ -148,8 +160,8 @@ async function post({ http }: Addresses, path: string, body = ""): Promise<void>
   );
 }
 
-export function anyKey(): string {
-  return `key:${Math.floor(Math.random() * KEYS)}`;
+export function randomBenchKey(): string {
+  return `key:${Math.floor(Math.random() * BENCH_KEY_COUNT)}`;
 }
 
 /** The field sets are precomputed so that the load generator uses little CPU. */

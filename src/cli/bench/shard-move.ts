@@ -6,20 +6,20 @@ import { SLOT_COUNT } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
 import { changeShards } from "../cluster/remote-shards.ts";
 import { RespLink } from "../transfer/resp-link.ts";
-import type { RespPlace } from "../transfer/resp-link.ts";
-import { placeOf, withLinks } from "./closed-loops.ts";
+import type { RespEndpoint } from "../transfer/resp-link.ts";
+import { parseRespAddress, withRespConnections } from "./closed-loops.ts";
 import { Histogram } from "./histogram.ts";
-import type { Addresses } from "./own-server.ts";
-import { ownerPorts, whenAtRest } from "./shard-layout.ts";
-import { TAGS } from "./shard-loads.ts";
+import type { BenchServerAddresses } from "./own-server.ts";
+import { fetchKeyPortLookup, waitForStableShards } from "./shard-layout.ts";
+import { BENCH_HASH_TAGS } from "./shard-loads.ts";
 
 const CLIENTS = 8;
 const VALUE_BYTES = 10_240;
-const FILLED_AT_ONCE = 100;
+const FILL_BATCH_SIZE = 100;
 /** A move that is slower than 1 MB/s after its first minute is considered stuck. */
 const MOVE_MS_MAX = { least: 60_000, perKey: 10 } as const;
 
-export interface MoveFigures {
+export interface MoveStatistics {
   /** The total size of the moved values. */
   readonly bytes: number;
   readonly seconds: number;
@@ -35,8 +35,8 @@ export interface MoveFigures {
   readonly maxMs: number;
 }
 
-export interface KeyUse {
-  readonly place: RespPlace;
+export interface KeyTrafficState {
+  readonly place: RespEndpoint;
   readonly keys: readonly string[];
   readonly times: Histogram;
   isOver: boolean;
@@ -47,22 +47,25 @@ export interface KeyUse {
  * Fills shard 0 and moves all slots to shard 1 under load. The server must be empty, with two
  * shards and no move in progress.
  */
-export async function moveUnderLoad(server: Addresses, bytes: number): Promise<MoveFigures> {
-  const place = placeOf(server.resp);
+export async function moveUnderLoad(
+  server: BenchServerAddresses,
+  bytes: number,
+): Promise<MoveStatistics> {
+  const place = parseRespAddress(server.resp);
   const keys = await keysOfFirstShard(server, Math.ceil(bytes / VALUE_BYTES));
-  await withLinks(place, 1, ([link]) => fill(must(link), keys));
-  const use: KeyUse = { place, keys, times: new Histogram(), isOver: false, failed: 0 };
+  await withRespConnections(place, 1, ([link]) => fill(must(link), keys));
+  const use: KeyTrafficState = { place, keys, times: new Histogram(), isOver: false, failed: 0 };
   const began = performance.now();
   const move = async (): Promise<number> => {
     await changeShards(`http://${server.http}`, "move", { shard: 1, slots: `0-${SLOT_COUNT - 1}` });
     const msMax = MOVE_MS_MAX.least + MOVE_MS_MAX.perKey * keys.length;
-    const { shards } = await whenAtRest(server, msMax);
+    const { shards } = await waitForStableShards(server, msMax);
     if (shards[1]?.keys === keys.length) return (performance.now() - began) / 1_000;
     const text = `Shard 1 has ${shards[1]?.keys} keys after the move: expected ${keys.length}`;
     throw new CronosError("UNAVAILABLE", text);
   };
   const moving = move().finally(() => (use.isOver = true));
-  const clients = Array.from({ length: CLIENTS }, () => useKeys(use));
+  const clients = Array.from({ length: CLIENTS }, () => runKeyTraffic(use));
   const [seconds] = await Promise.all([moving, ...clients]);
   const { times, failed } = use;
   const ms = { p50Ms: times.percentile(0.5), p99Ms: times.percentile(0.99), maxMs: times.max };
@@ -72,9 +75,9 @@ export async function moveUnderLoad(server: Addresses, bytes: number): Promise<M
 /**
  * Returns `count` keys distributed over the slots of shard 0, as an application's keys would be.
  */
-async function keysOfFirstShard(server: Addresses, count: number): Promise<string[]> {
-  const portOf = await ownerPorts(server);
-  const port = portOf(TAGS[0]);
+async function keysOfFirstShard(server: BenchServerAddresses, count: number): Promise<string[]> {
+  const portOf = await fetchKeyPortLookup(server);
+  const port = portOf(BENCH_HASH_TAGS[0]);
   const keys: string[] = [];
   for (let at = 0; keys.length < count; at++) {
     if (portOf(`moved:${at}`) === port) keys.push(`moved:${at}`);
@@ -83,8 +86,8 @@ async function keysOfFirstShard(server: Addresses, count: number): Promise<strin
 }
 
 async function fill(link: RespLink, keys: readonly string[]): Promise<void> {
-  for (let at = 0; at < keys.length; at += FILLED_AT_ONCE) {
-    const some = keys.slice(at, at + FILLED_AT_ONCE);
+  for (let at = 0; at < keys.length; at += FILL_BATCH_SIZE) {
+    const some = keys.slice(at, at + FILL_BATCH_SIZE);
     // The values are random so that the file system cannot compress them.
     await link.ask(["MSET", ...some.flatMap((key) => [key, randomBytes(VALUE_BYTES)])]);
   }
@@ -93,7 +96,7 @@ async function fill(link: RespLink, keys: readonly string[]): Promise<void> {
 /**
  * Runs one client that alternates reads and writes. Both replies show whether the value is intact.
  */
-export async function useKeys(use: KeyUse): Promise<void> {
+export async function runKeyTraffic(use: KeyTrafficState): Promise<void> {
   let link: RespLink | undefined;
   for (let isWrite = false; !use.isOver; isWrite = !isWrite) {
     link ??= await RespLink.open(use.place);
@@ -109,7 +112,7 @@ export async function useKeys(use: KeyUse): Promise<void> {
 }
 
 /** Formats the result as table rows of a label and a value. */
-export function moveRows(move: MoveFigures): [string, string][] {
+export function moveResultRows(move: MoveStatistics): [string, string][] {
   const [p50, p99, max] = [move.p50Ms, move.p99Ms, move.maxMs].map((ms) => `${ms.toFixed(1)} ms`);
   const megabytes = Number((move.bytes / 2 ** 20).toFixed(1));
   return [

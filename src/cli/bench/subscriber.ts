@@ -6,9 +6,9 @@ import type { ClientHttp2Stream } from "node:http2";
 import type { CronosError } from "../../base/errors.ts";
 import { ProtobufReader, encodeBytesField, encodeVarintField } from "../../base/protobuf.ts";
 import { DeliveryReader } from "./delivery-reader.ts";
-import { GrpcConnection, framed } from "./grpc-connection.ts";
+import { GrpcConnection, frameGrpcMessage } from "./grpc-connection.ts";
 import type { Histogram } from "./histogram.ts";
-import type { Tally } from "./tally.ts";
+import type { EventTally } from "./tally.ts";
 
 const successTag = 1 << 3;
 
@@ -17,7 +17,7 @@ export interface SubscriberOptions {
   readonly topic: string;
   readonly run: string;
   readonly credits: number;
-  readonly tally: Tally;
+  readonly tally: EventTally;
   /** The histogram of each event's delay from its due time to its receipt. */
   readonly lag: Histogram;
   /** Called if a stream fails before close(). */
@@ -67,7 +67,7 @@ export class Subscriber {
       encodeVarintField(3, -1),
       encodeVarintField(5, options.credits),
     ];
-    subscriber.#deliveries.write(framed(Buffer.concat(request)));
+    subscriber.#deliveries.write(frameGrpcMessage(Buffer.concat(request)));
     return subscriber;
   }
 

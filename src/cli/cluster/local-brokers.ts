@@ -14,8 +14,8 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { must } from "../../base/assert.ts";
 import { HttpClient } from "../http-client.ts";
-import { natsConfig, quoted } from "./nats-config.ts";
-import { ownPort } from "./own-port.ts";
+import { natsConfig, quoteNatsString } from "./nats-config.ts";
+import { reservePort } from "./own-port.ts";
 
 const ATTEMPTS_MAX = 3;
 const readyMsMax = 30_000;
@@ -219,7 +219,7 @@ async function planServers(
   version: string,
   { access, between, isDetached = false, storeMax = "2GB", serverCount = 3 }: BrokerOptions,
 ): Promise<ServerPlan[]> {
-  const ports = await Promise.all(Array.from({ length: serverCount * 3 }, ownPort));
+  const ports = await Promise.all(Array.from({ length: serverCount * 3 }, reservePort));
   const plans: ServerPlan[] = [];
   for (let at = 0; at < serverCount; at++) {
     const name = `n${at + 1}`;
@@ -245,7 +245,7 @@ async function planServers(
       jetstream: ["max_memory_store: 64MB", `max_file_store: ${storeMax}`],
       cluster: between ? ["no_advertise: true", `advertise: "${between.advertised}"`] : [],
     };
-    const log = `log_file: ${quoted(join(storeDirectory, "server.log"))}\n`;
+    const log = `log_file: ${quoteNatsString(join(storeDirectory, "server.log"))}\n`;
     await writeFile(plan.configPath, natsConfig(place, version) + log + accessText(access));
   }
   return plans;

@@ -4,7 +4,7 @@
  */
 
 /** The settings that differ between NATS servers. */
-export interface NatsPlace {
+export interface NatsServerSettings {
   /** The server name in configuration syntax: a quoted string or a variable. */
   readonly name: string;
   /**
@@ -26,13 +26,13 @@ export interface NatsPlace {
  * Returns the configuration file. Pass the nats-server `version` to omit settings that old versions
  * reject.
  */
-export function natsConfig(place: NatsPlace, version = ""): string {
+export function natsConfig(place: NatsServerSettings, version = ""): string {
   const { jetstream = [], cluster = [] } = place;
   const sync = [
     "# Without this, a power cut loses acknowledged writes. nats-server 2.9 refuses the line.",
     "sync_interval: always",
   ];
-  const directory = `store_dir: ${quoted(place.storeDirectory)}`;
+  const directory = `store_dir: ${quoteNatsString(place.storeDirectory)}`;
   const store = [directory, ...(isBeforeSync(version) ? [] : sync)];
   const routes = `routes: [${place.routes.map((route) => `"nats://${route}"`).join(", ")}]`;
   return `server_name: ${place.name}
@@ -47,7 +47,7 @@ ${block("cluster", ["name: cronosdb", `listen: "${place.routeListen}"`, routes, 
 /**
  * Quotes a string for the configuration file. Backslashes, as in Windows paths, must be escaped.
  */
-export function quoted(text: string): string {
+export function quoteNatsString(text: string): string {
   return `"${text.replaceAll(/["\\]/g, "\\$&")}"`;
 }
 

@@ -3,10 +3,10 @@ import { execFileSync } from "node:child_process";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { test } from "node:test";
-import { ownPort } from "./own-port.ts";
+import { reservePort } from "./own-port.ts";
 
 test("ownPort() returns distinct ports that can be listened on", async () => {
-  const ports = await Promise.all(Array.from({ length: 50 }, ownPort));
+  const ports = await Promise.all(Array.from({ length: 50 }, reservePort));
   assert.equal(new Set(ports).size, ports.length);
   const server = createServer().listen(ports[0], "127.0.0.1");
   await once(server, "listening");
@@ -14,7 +14,7 @@ test("ownPort() returns distinct ports that can be listened on", async () => {
 });
 
 test("ownPort() reserves ports against other processes without keeping the process alive", async () => {
-  const port = await ownPort();
+  const port = await reservePort();
   const code = `
     const server = require("node:dgram").createSocket("udp4").unref();
     server.on("error", ({ code }) => console.log(code));

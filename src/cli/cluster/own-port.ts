@@ -14,12 +14,12 @@ const portMin = 20_000;
 const portMax = 32_000;
 const TRIES_MAX = 1_000;
 
-export function ownPort(): Promise<number> {
-  return ownPortRange(1);
+export function reservePort(): Promise<number> {
+  return reservePortRange(1);
 }
 
 /** Reserves `count` consecutive ports and returns the first. */
-export async function ownPortRange(count: number): Promise<number> {
+export async function reservePortRange(count: number): Promise<number> {
   for (let tries = 0; tries < TRIES_MAX; tries++) {
     const first = randomInt(portMin, portMax - count + 1);
     const claims = Array.from({ length: count }, (_, n) => claim(first + n));

@@ -1,17 +1,17 @@
 /** Fetches and formats the status of nodes and shards for `cronosdb cluster status`. */
 import { isCronosError } from "../../base/errors.ts";
 import type { ShardsStatus } from "../../sharding/shard-control.ts";
-import { readCluster, shownCluster } from "./remote-cluster.ts";
+import { readCluster, formatClusterStatus } from "./remote-cluster.ts";
 import type { ClusterStatus } from "./remote-cluster.ts";
-import { readShards, shownShards } from "./remote-shards.ts";
+import { readShards, formatShardsStatus } from "./remote-shards.ts";
 
-export interface Status {
+export interface ClusterAndShardStatus {
   readonly cluster: ClusterStatus | undefined;
   readonly shards: ShardsStatus | undefined;
 }
 
 /** Throws INVALID_ARGUMENT if the server is neither sharded nor part of a cluster. */
-export async function readStatus(url: string): Promise<Status> {
+export async function readStatus(url: string): Promise<ClusterAndShardStatus> {
   let cluster: ClusterStatus;
   try {
     cluster = await readCluster(url);
@@ -33,7 +33,7 @@ async function shardsAt(url: string): Promise<ShardsStatus | undefined> {
   return status?.shards.length === 0 ? undefined : status;
 }
 
-export function shownStatus({ cluster, shards }: Status): string {
-  const parts = [cluster && shownCluster(cluster), shards && shownShards(shards)];
+export function formatStatus({ cluster, shards }: ClusterAndShardStatus): string {
+  const parts = [cluster && formatClusterStatus(cluster), shards && formatShardsStatus(shards)];
   return parts.filter((part) => part !== undefined).join("\n\n");
 }

@@ -4,7 +4,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
 import type { TestContext } from "node:test";
-import { readCluster, shownCluster, transferLeadership } from "./remote-cluster.ts";
+import { readCluster, formatClusterStatus, transferLeadership } from "./remote-cluster.ts";
 
 const addresses = { http: "10.0.0.1:8080" };
 const node = { index: 120, recordsBehind: 0, lagMs: 0, isFull: false, addresses };
@@ -55,7 +55,7 @@ test("readCluster() logs in with the URL's credentials, and the status is shown 
   const credentials = Buffer.from("ann:a@b").toString("base64");
   assert.equal(asked[0], `GET /api/v1/cluster Basic ${credentials}`);
   assert.equal(
-    shownCluster(read),
+    formatClusterStatus(read),
     [
       "NODE  ROLE     RECORD  BEHIND  LAG   GRPC  HTTP           RESP",
       "n1    leading  120     0       0 ms  -     10.0.0.1:8080  -",
@@ -69,14 +69,14 @@ test("readCluster() logs in with the URL's credentials, and the status is shown 
   );
 });
 
-test("shownCluster() lists the replicas of each stream with their last sequence numbers", () => {
+test("formatClusterStatus() lists the replicas of each stream with their last sequence numbers", () => {
   const replicas = [
     { server: "c", state: "current", lastSequence: 136 },
     { server: "b", state: "offline" },
     { server: "a", state: "current", lastSequence: 135 },
   ] as const;
   const streams = [{ stream: "log", copies: 2, wanted: 3, replicas }];
-  const lines = shownCluster({ ...view, brokers: { ...brokers, streams } }).split("\n");
+  const lines = formatClusterStatus({ ...view, brokers: { ...brokers, streams } }).split("\n");
   assert.deepEqual(lines.slice(-4), [
     "STREAM  COPIES  LAST SEQUENCE",
     "log     2 of 3  a 135, b ? (offline), c 136",

@@ -1,14 +1,14 @@
 /** Inspects and manages a running cluster through the HTTP interface of one of its nodes. */
 import { CronosError } from "../../base/errors.ts";
-import { errorIn } from "../http-answer.ts";
+import { extractErrorMessage } from "../http-answer.ts";
 import { HttpClient } from "../http-client.ts";
 import type { HttpRequest } from "../http-client.ts";
-import { loginOf, shownTarget as shown, targetUrl } from "../http-target.ts";
+import { resolveLogin, urlWithoutCredentials as shown, parseServerUrl } from "../http-target.ts";
 import type { StreamCopy } from "../../cluster/broker-findings.ts";
 import type { ClusterView, NodeView } from "../../cluster/cluster-view.ts";
 import type { ReplicaVerification } from "../../cluster/verify-replicas.ts";
 
-const ANSWER_MS_MAX = 30_000;
+const RESPONSE_TIMEOUT_MS = 30_000;
 const NOT_COMPARED = "not all rows could be compared: the node is joining, stopped or overloaded";
 
 /** The NATS servers that keep the log. */
@@ -37,9 +37,9 @@ export interface ClusterStatus extends ClusterView {
 }
 
 export async function readCluster(url: string): Promise<ClusterStatus> {
-  const view = (await ask(url, "/api/v1/cluster")) as ClusterView;
+  const view = (await requestJson(url, "/api/v1/cluster")) as ClusterView;
   if (view.nodes.length > 0) {
-    const brokers = await ask(url, "/api/v1/cluster/brokers");
+    const brokers = await requestJson(url, "/api/v1/cluster/brokers");
     return { ...view, brokers: brokers as ClusterBrokers };
   }
   throw new CronosError("INVALID_ARGUMENT", `The server at ${shown(url)} is not part of a cluster`);
@@ -47,7 +47,7 @@ export async function readCluster(url: string): Promise<ClusterStatus> {
 
 /** Transfers leadership and returns the name of the new leader. */
 export async function transferLeadership(url: string, to: string | undefined): Promise<string> {
-  const answer = await ask(url, "/api/v1/cluster/transfer", { body: { to } });
+  const answer = await requestJson(url, "/api/v1/cluster/transfer", { body: { to } });
   return String((answer as { readonly leader?: unknown }).leader);
 }
 
@@ -59,7 +59,7 @@ export async function verifyCluster(url: string): Promise<{ text: string; isEqua
   let rows = 0;
   let after: string | undefined;
   do {
-    const step = (await ask(url, "/api/v1/cluster/verify", {
+    const step = (await requestJson(url, "/api/v1/cluster/verify", {
       body: { after },
     })) as ReplicaVerification;
     for (const node of step.differing) problems.add(`${node}: its rows differ from the others'`);
@@ -75,21 +75,21 @@ const columns = ["NODE", "ROLE", "RECORD", "BEHIND", "LAG", "GRPC", "HTTP", "RES
 const streamColumns = ["STREAM", "COPIES", "LAST SEQUENCE"];
 
 /** Formats the status as a table with one line per node, followed by the NATS servers. */
-export function shownCluster(status: ClusterStatus): string {
+export function formatClusterStatus(status: ClusterStatus): string {
   const { nodes, leader, leaseAgeMs, brokers, differing = [] } = status;
   const lease = leader === undefined ? "There is no leader" : `${leader} leads`;
   const servers = brokers.servers.map(({ address, version, problem = "" }) => {
     return `NATS ${address}  ${version ?? problem}`;
   });
   const renewed = `${lease}; the lease was renewed ${leaseAgeMs} ms ago`;
-  const table = tableOf([columns, ...nodes.map(rowOf)]);
+  const table = formatTable([columns, ...nodes.map(rowOf)]);
   const diverged = nodes.filter(({ role }) => role === "diverged");
   const alarms = [
     ...differing.map((name) => `${name} has different rows from the other nodes`),
     ...diverged.map(({ name }) => `${name} has records that the NATS servers have lost`),
   ].map((text) => `ALARM: ${text}; see Emergencies in docs/operations/cluster.md`);
   const streams = brokers.streams?.map(streamRow) ?? [];
-  const copies = streams.length === 0 ? [] : ["", tableOf([streamColumns, ...streams]), ""];
+  const copies = streams.length === 0 ? [] : ["", formatTable([streamColumns, ...streams]), ""];
   const lines = [table, "", ...alarms, renewed, ...servers, ...copies, ...brokers.findings];
   return lines.join("\n").trimEnd();
 }
@@ -103,7 +103,7 @@ function streamRow({ stream, copies, wanted, replicas = [] }: BrokerStream): str
 }
 
 /** Formats rows as aligned columns. The first row is the header. */
-export function tableOf(rows: readonly (readonly string[])[]): string {
+export function formatTable(rows: readonly (readonly string[])[]): string {
   const [titles = []] = rows;
   const widths = titles.map((_, at) => Math.max(...rows.map((row) => (row[at] ?? "").length)));
   const lines = rows.map((row) => row.map((text, at) => text.padEnd(widths[at] ?? 0)).join("  "));
@@ -117,13 +117,20 @@ function rowOf(node: NodeView): string[] {
   return [name, role, String(index), String(recordsBehind), `${lagMs} ms`, grpc, http, resp];
 }
 
-type AskOptions = Pick<HttpRequest, "method" | "body">;
+type RequestOptions = Pick<HttpRequest, "method" | "body">;
 
-export async function ask(url: string, path: string, request: AskOptions = {}): Promise<unknown> {
-  const client = new HttpClient(url, { login: loginOf(targetUrl(url)) });
-  const limits = { answerMs: ANSWER_MS_MAX, silenceMs: ANSWER_MS_MAX };
+export async function requestJson(
+  url: string,
+  path: string,
+  request: RequestOptions = {},
+): Promise<unknown> {
+  const client = new HttpClient(url, { login: resolveLogin(parseServerUrl(url)) });
+  const limits = { answerMs: RESPONSE_TIMEOUT_MS, silenceMs: RESPONSE_TIMEOUT_MS };
   const answer = await client.send({ path, ...request, ...limits });
   const text = await answer.text();
   if (answer.ok) return JSON.parse(text);
-  throw new CronosError("UNAVAILABLE", `${shown(url)} answers ${answer.status}: ${errorIn(text)}`);
+  throw new CronosError(
+    "UNAVAILABLE",
+    `${shown(url)} answers ${answer.status}: ${extractErrorMessage(text)}`,
+  );
 }

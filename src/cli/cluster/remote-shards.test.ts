@@ -2,14 +2,14 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ShardsStatus } from "../../sharding/shard-control.ts";
 import { SimulatedClock } from "../../ports/simulated-clock.ts";
-import { shownShards, whenMoved, whenTopicMoved } from "./remote-shards.ts";
+import { formatShardsStatus, waitForMoves, waitForTopicMove } from "./remote-shards.ts";
 
 const shard = { shard: 0, isUp: true, slots: 8192, plannedSlots: 8192, topics: 0, followers: [] };
 const done: ShardsStatus = { isMoving: false, drainedNodes: [], shards: [shard] };
 
-test("shownShards() has a line for each shard, with nodes if there are any", () => {
+test("formatShardsStatus() has a line for each shard, with nodes if there are any", () => {
   assert.equal(
-    shownShards(done),
+    formatShardsStatus(done),
     "SHARD  STATE  SLOTS  KEYS  TOPICS  DISK\n0      up     8192   -     0       -",
   );
   const shards = [
@@ -17,7 +17,9 @@ test("shownShards() has a line for each shard, with nodes if there are any", () 
     { ...shard, shard: 1, isUp: false, plannedSlots: 0 },
   ];
   assert.deepEqual(
-    shownShards({ isMoving: true, problem: "No way", drainedNodes: ["n2"], shards }).split("\n"),
+    formatShardsStatus({ isMoving: true, problem: "No way", drainedNodes: ["n2"], shards }).split(
+      "\n",
+    ),
     [
       "SHARD  STATE  SLOTS      KEYS  TOPICS  DISK  LEADER             FOLLOWERS",
       "0      up     8192       7     0       3MB   n1 (pinned to n1)  n2 n3",
@@ -28,7 +30,7 @@ test("shownShards() has a line for each shard, with nodes if there are any", () 
   );
 });
 
-test("whenMoved() tolerates an unreachable server for a while, and reports a persistent problem once", async () => {
+test("waitForMoves() tolerates an unreachable server for a while, and reports a persistent problem once", async () => {
   const clock = new SimulatedClock();
   const told: string[] = [];
   const read = async (): Promise<ShardsStatus> => {
@@ -37,29 +39,34 @@ test("whenMoved() tolerates an unreachable server for a while, and reports a per
     return seconds < 50 ? { ...done, isMoving: true, problem: "Disk full" } : done;
   };
   const waiting = { read, clock, tell: (problem: string) => void told.push(problem) };
-  const moved = whenMoved(waiting);
+  const moved = waitForMoves(waiting);
   await clock.advance(61_000);
   assert.deepEqual([await moved, told], [done, ["Disk full"]]);
-  const refused = assert.rejects(whenMoved(waiting), /The change is stored and continues/);
+  const refused = assert.rejects(waitForMoves(waiting), /The change is stored and continues/);
   await clock.advance(61_000);
   await refused;
 });
 
-test("whenTopicMoved() repeats the request until the topic has moved, but not after a failure", async () => {
+test("waitForTopicMove() repeats the request until the topic has moved, but not after a failure", async () => {
   let asked = 0;
   const again = async () => ({ ...done, isMoving: ++asked < 3 });
   const waiting = { clock: new SimulatedClock(), tell: () => {}, again };
-  await whenTopicMoved({ ...waiting, read: async () => done });
-  const failed = await whenTopicMoved({
+  await waitForTopicMove({ ...waiting, read: async () => done });
+  const failed = await waitForTopicMove({
     ...waiting,
     read: async () => ({ ...done, problem: "No" }),
   });
   assert.deepEqual([asked, failed.problem], [3, "No"]);
 });
 
-test("shownShards() names the shards that lack replicas", () => {
+test("formatShardsStatus() names the shards that lack replicas", () => {
   const shards = [shard, { ...shard, shard: 1, holders: ["a", "b"], behind: ["b"] }];
-  const shown = shownShards({ ...done, shards, replicas: 2, zones: [{ node: "a", zone: "east" }] });
+  const shown = formatShardsStatus({
+    ...done,
+    shards,
+    replicas: 2,
+    zones: [{ node: "a", zone: "east" }],
+  });
   const notes = ["Replicas: 2", "Shard 1 has 1 of 2: b down or catching up", "Zones: a east"];
   assert.deepEqual(shown.split("\n").slice(3), notes);
 });

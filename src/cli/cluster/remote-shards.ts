@@ -4,9 +4,9 @@ import { sleep } from "../../ports/sleep.ts";
 import type { ShardsStatus, ShardStatus } from "../../sharding/shard-control.ts";
 import type { Clock } from "../../ports/clock.ts";
 import { formatSize } from "../../server/config/units.ts";
-import { ask, tableOf } from "./remote-cluster.ts";
+import { requestJson, formatTable } from "./remote-cluster.ts";
 
-const LOOK_MS = 300;
+const POLL_MS = 300;
 /**
  * How long the server may be unreachable. It does not respond during a failover of the meta shard.
  */
@@ -20,15 +20,15 @@ const PROBLEM_MS = 10_000;
 export type ShardAction = "add" | "drain" | "move" | "divide" | "rebalance" | "replicas";
 
 export async function readShards(url: string): Promise<ShardsStatus> {
-  return (await ask(url, "/api/v1/shards")) as ShardsStatus;
+  return (await requestJson(url, "/api/v1/shards")) as ShardsStatus;
 }
 
 export async function changeShards(url: string, action: ShardAction, wanted: object) {
   const request = { method: "POST", body: action === "rebalance" ? undefined : wanted } as const;
-  return (await ask(url, `/api/v1/shards/${action}`, request)) as ShardsStatus;
+  return (await requestJson(url, `/api/v1/shards/${action}`, request)) as ShardsStatus;
 }
 
-export interface Waiting {
+export interface MoveWaitOptions {
   readonly read: () => Promise<ShardsStatus>;
   readonly clock: Clock;
   /** Called with the problem that is blocking the move. */
@@ -36,13 +36,13 @@ export interface Waiting {
 }
 
 /** Resolves when no move is in progress and all shards are up. */
-export async function whenMoved({ read, clock, tell }: Waiting): Promise<ShardsStatus> {
+export async function waitForMoves({ read, clock, tell }: MoveWaitOptions): Promise<ShardsStatus> {
   const alive = clock.keepAlive();
   let heardAt = clock.monotonic();
   let fineAt = clock.monotonic();
   let told = "";
   try {
-    for (; ; await sleep(clock, LOOK_MS)) {
+    for (; ; await sleep(clock, POLL_MS)) {
       const status = await read().catch((error: unknown) => {
         if (clock.monotonic() - heardAt < SILENT_MS_MAX) return undefined;
         const { message } = toCronosError(error);
@@ -65,11 +65,11 @@ export async function whenMoved({ read, clock, tell }: Waiting): Promise<ShardsS
  * Waits for a topic or bucket to move. The server does not persist the request, so it is repeated
  * in case the server has restarted.
  */
-export async function whenTopicMoved(
-  waiting: Waiting & { readonly again: () => Promise<ShardsStatus> },
+export async function waitForTopicMove(
+  waiting: MoveWaitOptions & { readonly again: () => Promise<ShardsStatus> },
 ): Promise<ShardsStatus> {
   for (;;) {
-    const status = await whenMoved(waiting);
+    const status = await waitForMoves(waiting);
     if (status.problem !== undefined) return status;
     const asked = await waiting.again();
     if (!asked.isMoving) return asked;
@@ -77,7 +77,7 @@ export async function whenTopicMoved(
 }
 
 /** Formats the status as a table with one line per shard. */
-export function shownShards(status: ShardsStatus): string {
+export function formatShardsStatus(status: ShardsStatus): string {
   const { shards, isMoving, problem, drainedNodes, replicas, zones = [] } = status;
   const hasNodes = shards.some(({ leader }) => leader !== undefined);
   const titles = ["SHARD", "STATE", "SLOTS", "KEYS", "TOPICS", "DISK", "LEADER", "FOLLOWERS"];
@@ -92,7 +92,7 @@ export function shownShards(status: ShardsStatus): string {
       return problems.map((text) => `Shard ${shard}: ${text}`);
     }),
   ];
-  return [tableOf(rows), ...notes].join("\n");
+  return [formatTable(rows), ...notes].join("\n");
 }
 
 function replicaNotes(shards: readonly ShardStatus[], replicas: number): string[] {

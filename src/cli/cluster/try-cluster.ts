@@ -19,13 +19,13 @@ import { LocalBrokers, natsVersion } from "./local-brokers.ts";
 
 const names = ["n1", "n2", "n3"];
 /** The ports of the first node. The other nodes use the following port numbers. */
-export interface FirstPorts {
+export interface FirstNodePorts {
   readonly grpc: number;
   readonly http: number;
   readonly resp: number;
 }
 
-const AGAIN_MS = 10_000;
+const RESTART_DELAY_MS = 10_000;
 /** The entry script of this process, which is correct for both bundled and unbundled builds. */
 const program = process.argv[1] ?? "";
 /** Debian puts servers into sbin, which the PATH of an ordinary user does not always have. */
@@ -34,7 +34,7 @@ const moreFolders = ["/usr/sbin", "/usr/local/sbin"];
 /** Runs the cluster until a termination signal arrives. `flags` are passed to every node. */
 export async function tryCluster(
   print: (line: string) => void,
-  ports: FirstPorts,
+  ports: FirstNodePorts,
   flags: readonly string[],
 ): Promise<void> {
   const signalled = waitForShutdownSignal(["SIGINT", "SIGTERM", "SIGHUP"]);
@@ -73,7 +73,7 @@ interface NodePlan {
   readonly directory: string;
   readonly servers: readonly string[];
   readonly print: (line: string) => void;
-  readonly ports: FirstPorts;
+  readonly ports: FirstNodePorts;
   readonly flags: readonly string[];
 }
 
@@ -84,7 +84,7 @@ class LocalNode {
   #ended: Promise<void>;
   #lastLine = "";
   #isStopping = false;
-  #again: NodeJS.Timeout | undefined;
+  #restartTimer: NodeJS.Timeout | undefined;
 
   constructor(plan: NodePlan) {
     this.#plan = plan;
@@ -107,7 +107,7 @@ class LocalNode {
 
   async stop(): Promise<void> {
     this.#isStopping = true;
-    clearTimeout(this.#again);
+    clearTimeout(this.#restartTimer);
     this.#process.kill("SIGTERM");
     await this.#ended;
   }
@@ -137,9 +137,9 @@ class LocalNode {
     });
     const ended = once(node, "exit").then(([code, signal]) => {
       const isKilled = signal === "SIGKILL" && !this.#isStopping;
-      const again = isKilled ? `: it starts again in ${AGAIN_MS / 1_000} s` : "";
+      const again = isKilled ? `: it starts again in ${RESTART_DELAY_MS / 1_000} s` : "";
       print(`${name}  ended (${signal ?? `status ${code}`})${again}`);
-      if (isKilled) this.#again = setTimeout(() => this.#startAgain(), AGAIN_MS);
+      if (isKilled) this.#restartTimer = setTimeout(() => this.#startAgain(), RESTART_DELAY_MS);
     });
     return [node, ended];
   }
@@ -153,7 +153,7 @@ class LocalNode {
 function printHelp(
   print: (line: string) => void,
   nodes: readonly LocalNode[],
-  ports: FirstPorts,
+  ports: FirstNodePorts,
 ): void {
   print("");
   for (const [at, name] of names.entries()) {

@@ -23,7 +23,7 @@ const firedKind = firedLogPrefix(0, 0).slice(0, 2);
  * Call this after deleting the row `lost`. It does nothing unless that was the newest row of a
  * fired log.
  */
-export function bringGroupsBack(tx: Transaction, lost: Key): void {
+export function rewindGroups(tx: Transaction, lost: Key): void {
   if (!lost.startsWith(firedKind)) return;
   const topicId = readKeyU32(lost, 2);
   const partition = readKeyU16(lost, 6);

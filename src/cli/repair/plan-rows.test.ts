@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openWithRows, rowsOf } from "../../../test/support/test-shard.ts";
 import { RowCodec } from "../../store/lmdb/row-codec.ts";
-import { findRows, repairRows } from "./plan-rows.ts";
+import { recoverRowValues, repairRows } from "./plan-rows.ts";
 
 /** Returns a damaged row as it would be found in the file, with the given number of wrong bytes. */
 function damagedRow(key: string, value: string, wrongBytes: number) {
@@ -14,7 +14,7 @@ function damagedRow(key: string, value: string, wrongBytes: number) {
 test("repairRows() recovers each row from the best available source", async () => {
   const { shard, log } = await openWithRows("Zzzzza", "Zzzzzb", "Zzzzzc", "Zzzzzd");
   await shard.execute((tx) => tx.delete("Zzzzzb"));
-  const rows = await findRows(
+  const rows = await recoverRowValues(
     [
       damagedRow("Zzzzza", "old", 3),
       damagedRow("Zzzzzb", "deleted since", 3),

@@ -14,16 +14,16 @@ import { decodeMutations } from "../../log/mutation-codec.ts";
 import type { Transaction } from "../../shard/transaction.ts";
 import { repairRow } from "../../store/lmdb/mend-row.ts";
 import type { DamagedRow } from "../../store/lmdb/mend-row.ts";
-import { bringGroupsBack } from "./bring-back.ts";
+import { rewindGroups } from "./bring-back.ts";
 import { rebuildRow } from "./rebuild-row.ts";
 
 /**
  * The recovered state of each damaged row, or undefined if it is unknown. A null value means that
  * the row was deleted.
  */
-export type KnownRows = ReadonlyMap<Key, KnownRow>;
+export type RecoveredRows = ReadonlyMap<Key, RecoveredRow>;
 
-type KnownRow =
+type RecoveredRow =
   | { readonly source: "log"; readonly value: Uint8Array | null }
   | { readonly source: "byte"; readonly value: Uint8Array | null; readonly key: Key }
   | undefined;
@@ -34,12 +34,15 @@ export interface RowRepairs {
 }
 
 /** Recovers the values of damaged rows from the shard's log, or by correcting a single byte. */
-export async function findRows(damaged: readonly DamagedRow[], log: Log): Promise<KnownRows> {
+export async function recoverRowValues(
+  damaged: readonly DamagedRow[],
+  log: Log,
+): Promise<RecoveredRows> {
   const found = damaged.map((row) => ({ key: row.key, mended: repairRow(row) }));
   const keys = found.flatMap(({ key, mended }) => (mended ? [key, mended.key] : [key]));
   const logged = await newestInLog(log, new Set(keys));
   return new Map(
-    found.map(({ key, mended }): [Key, KnownRow] => {
+    found.map(({ key, mended }): [Key, RecoveredRow] => {
       // If the key itself was damaged, look up the corrected key in the log instead.
       if (mended !== undefined && mended.key !== key) {
         const newest = logged.get(mended.key);
@@ -54,7 +57,7 @@ export async function findRows(damaged: readonly DamagedRow[], log: Log): Promis
 }
 
 /** Rewrites or deletes each damaged row, and returns a message for each. */
-export function repairRows(tx: Transaction, rows: KnownRows): RowRepairs {
+export function repairRows(tx: Transaction, rows: RecoveredRows): RowRepairs {
   const names = new Map(
     Array.from(rows, ([key, known]) => {
       return [key, capital(describeRowInView(tx, known?.source === "byte" ? known.key : key))];
@@ -63,14 +66,14 @@ export function repairRows(tx: Transaction, rows: KnownRows): RowRepairs {
   const repaired: string[] = [];
   const lost: string[] = [];
   // A corrupted key may now equal the key of an intact row, which must be kept.
-  const taken = new Set([...rows.keys()].filter((key) => isSound(tx, key)));
+  const taken = new Set([...rows.keys()].filter((key) => isIntact(tx, key)));
   for (const [key, known] of rows) {
     if (!taken.has(key)) tx.delete(key);
     if (known === undefined) continue;
     const isByte = known.source === "byte";
     const right = isByte ? known.key : key;
     // If an intact row exists under the corrected key, it was written later and takes precedence.
-    const isOutdated = right !== key && isSound(tx, right);
+    const isOutdated = right !== key && isIntact(tx, right);
     if (known.value !== null && !isOutdated) tx.put(right, known.value);
     const how = isByte ? "one wrong byte was corrected" : "its newest value was in the log";
     repaired.push(`${names.get(key)}: ${how}`);
@@ -81,14 +84,14 @@ export function repairRows(tx: Transaction, rows: KnownRows): RowRepairs {
     if (value !== undefined) tx.put(key, value);
     if (value === undefined) {
       lost.push(`${names.get(key)}`);
-      if (!taken.has(key)) bringGroupsBack(tx, key);
+      if (!taken.has(key)) rewindGroups(tx, key);
     } else repaired.push(`${names.get(key)}: rebuilt from other rows`);
   }
   return { repaired, lost };
 }
 
 /** Returns true if the row exists and is not corrupt. */
-function isSound(tx: Transaction, key: Key): boolean {
+function isIntact(tx: Transaction, key: Key): boolean {
   try {
     return tx.get(key) !== undefined;
   } catch (error) {

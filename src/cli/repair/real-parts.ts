@@ -7,7 +7,7 @@ import { rebuildLmdbTree } from "../../store/lmdb/rebuild-lmdb-tree.ts";
 import { verifyLmdbTree } from "../../store/lmdb/verify-lmdb-tree.ts";
 import type { RepairParts } from "./repair-data.ts";
 
-export function realParts(): RepairParts {
+export function realRepairParts(): RepairParts {
   const disk = new RealDisk();
   const warn = (message: string): void => void process.stderr.write(`cronosdb: ${message}\n`);
   return {

@@ -25,7 +25,7 @@ import {
 import type { Counters, DatabaseRow } from "../../models/series/catalog/catalog-rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
-const LEAP = 1_000_000;
+const ID_MARGIN = 1_000_000;
 
 /** Returns a new value for `row`, or undefined if it is not a counter row. */
 export function rebuildCounters(view: ReadView, row: Key): Uint8Array | undefined {
@@ -33,16 +33,22 @@ export function rebuildCounters(view: ReadView, row: Key): Uint8Array | undefine
   if (row === seriesKey) return jsonValue(seriesCounters(view));
   if (row !== nextIdKey) return undefined;
   const next = Buffer.alloc(4);
-  next.writeUInt32LE(LEAP + newestNamespace(view));
+  next.writeUInt32LE(ID_MARGIN + newestNamespace(view));
   return next;
 }
 
 function eventsCounters(view: ReadView): { nextTopicId: number; nextGroupId: number } {
-  const topics = perTopicPrefixes.map((prefix) => lastIdBehind(view, prefix, 2));
+  const topics = perTopicPrefixes.map((prefix) => highestIdInKeys(view, prefix, 2));
   const groupRows = groupsPrefix(0).slice(0, 2);
   return {
-    nextTopicId: LEAP + Math.max(...topics, idIn(view, topicPrefix), idIn(view, scopedTopicPrefix)),
-    nextGroupId: LEAP + idIn(view, groupRows),
+    nextTopicId:
+      ID_MARGIN +
+      Math.max(
+        ...topics,
+        highestIdInValues(view, topicPrefix),
+        highestIdInValues(view, scopedTopicPrefix),
+      ),
+    nextGroupId: ID_MARGIN + highestIdInValues(view, groupRows),
   };
 }
 
@@ -52,9 +58,9 @@ function seriesCounters(view: ReadView): Counters {
     return Math.max(0, ...readJson<DatabaseRow>(value).policies.map(({ id }) => id));
   });
   return {
-    database: LEAP + idIn(view, databasePrefix),
-    policy: LEAP + Math.max(0, ...policies),
-    measurement: LEAP + idIn(view, measurementPrefix),
+    database: ID_MARGIN + highestIdInValues(view, databasePrefix),
+    policy: ID_MARGIN + Math.max(0, ...policies),
+    measurement: ID_MARGIN + highestIdInValues(view, measurementPrefix),
   };
 }
 
@@ -77,13 +83,13 @@ function newestNamespace(view: ReadView): number {
 /**
  * Returns the highest id at offset `at` of the keys with `prefix`. The keys are sorted by that id.
  */
-function lastIdBehind(view: ReadView, prefix: Key, at: number): number {
+function highestIdInKeys(view: ReadView, prefix: Key, at: number): number {
   const [last] = view.range(prefix, keyAfterPrefix(prefix), { reverse: true, limit: 1 });
   return last === undefined ? 0 : readKeyU32(last[0], at);
 }
 
 /** Returns the highest `id` field in the JSON rows with `prefix`. */
-function idIn(view: ReadView, prefix: Key): number {
+function highestIdInValues(view: ReadView, prefix: Key): number {
   let greatest = 0;
   for (const [, value] of view.range(prefix, keyAfterPrefix(prefix))) {
     greatest = Math.max(greatest, readJson<{ readonly id: number }>(value).id);

@@ -30,7 +30,7 @@ import { incomingElementPrefixes } from "../../sharding/moves/arriving-fields.ts
 import type { BaseTree } from "../../store/base-tree.ts";
 import type { LmdbTreeReport } from "../../store/lmdb/verify-lmdb-tree.ts";
 import { repairRuns } from "../../store/runs/mend-runs.ts";
-import { findRows, repairRows } from "./plan-rows.ts";
+import { recoverRowValues, repairRows } from "./plan-rows.ts";
 import { withStoppedShard } from "./stopped-shard.ts";
 
 export interface RepairParts {
@@ -112,7 +112,7 @@ class DataRepair implements RepairReport {
     // damaged.
     const isRewound = isRunCut || isRebuilt;
     await withStoppedShard(this.#dataDir, { ...this.#parts, isRewound }, async (shard, log) => {
-      const rows = await findRows(store?.damaged ?? [], log);
+      const rows = await recoverRowValues(store?.damaged ?? [], log);
       if (await this.#repairRows(shard, rows)) await this.#repairKeys(shard);
       if (this.#amend !== undefined) await shard.execute(this.#amend);
       await this.#acceptLogEnd(shard);
@@ -158,7 +158,10 @@ class DataRepair implements RepairReport {
   }
 
   /** Returns whether all rows are repaired. */
-  async #repairRows(shard: Shard, rows: Awaited<ReturnType<typeof findRows>>): Promise<boolean> {
+  async #repairRows(
+    shard: Shard,
+    rows: Awaited<ReturnType<typeof recoverRowValues>>,
+  ): Promise<boolean> {
     if (rows.size === 0) return true;
     const refusal = new Error("Something would be lost");
     try {

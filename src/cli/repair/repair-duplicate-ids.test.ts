@@ -9,7 +9,7 @@ import { must } from "../../base/assert.ts";
 import { hashedKey } from "../../models/documents/placement.ts";
 import { globalNamespaceId } from "../../models/namespaces/rows.ts";
 import { openEmbedded } from "../../sharding/open-embedded.ts";
-import { realParts } from "./real-parts.ts";
+import { realRepairParts } from "./real-parts.ts";
 import { repairDuplicateIds } from "./repair-duplicate-ids.ts";
 
 const quiet = { warn: (): void => {} };
@@ -36,7 +36,7 @@ test("open() lists all duplicate ids, and repair sets them aside without a loss"
     details: { duplicateIds: { "global.a": ids.map(String), "global.b": ["7"] } },
   });
 
-  const parts = realParts();
+  const parts = realRepairParts();
   cpSync(join(path, "shards/2"), join(folder, "before"), { recursive: true });
   const lines = await repairDuplicateIds(path, parts);
   assert.equal(lines.length, 81);

@@ -41,7 +41,7 @@ export async function repairNode(
   const unlock = await parts.disk.lockDirectory(dataDir);
   try {
     await refusePartial(dataDir, parts);
-    reports.push(...(await (acceptLoss ? repairFurther : foreseeLoss)(dataDir, parts)));
+    reports.push(...(await (acceptLoss ? repairOtherShards : previewLoss)(dataDir, parts)));
   } finally {
     await unlock();
   }
@@ -69,21 +69,23 @@ async function refusePartial(dataDir: string, parts: RepairParts): Promise<void>
   throw new CronosError("INVALID_ARGUMENT", text, { details: { dataDir } });
 }
 
-async function foreseeLoss(dataDir: string, parts: RepairParts): Promise<RepairReport[]> {
+async function previewLoss(dataDir: string, parts: RepairParts): Promise<RepairReport[]> {
   const meta = await readStore(dataDir, parts, metaIn);
-  const lost = [`Shard 0: ${behind(meta.index)}`];
+  const lost = [`Shard 0: ${describeLossAfter(meta.index)}`];
   for (const shard of await listNonMetaShards(parts.disk, dataDir)) {
     const text = await readLocked(shardDirectory(dataDir, shard), parts, (base) => {
-      return isUnheardOf(meta, shard, base) ? unheardOf : behind(base.appliedIndex);
+      return isUnknownToMetaShard(meta, shard, base)
+        ? unknownShardLoss
+        : describeLossAfter(base.appliedIndex);
     });
     lost.push(`Shard ${shard}: ${text}`);
   }
   return [{ repaired: [], lost }];
 }
 
-const unheardOf = "all of it, because shard 0 is older than this shard";
+const unknownShardLoss = "all of it, because shard 0 is older than this shard";
 
-function behind(index: number): string {
+function describeLossAfter(index: number): string {
   return index === 0 ? "all of it, because its store is empty" : `records after ${index}, if any`;
 }
 
@@ -92,13 +94,17 @@ function metaIn(base: BaseTree) {
   return { ...about, count: storedShardCount(base), index: base.appliedIndex };
 }
 
-function isUnheardOf(meta: ReturnType<typeof metaIn>, shard: number, view: ReadView): boolean {
+function isUnknownToMetaShard(
+  meta: ReturnType<typeof metaIn>,
+  shard: number,
+  view: ReadView,
+): boolean {
   if (meta.database === undefined) return readShardIdentity(view) !== undefined;
   if (meta.map.shards.includes(shard)) return false;
   return countAllKeys(view) > 0 || decodePlacement(view.get(slotMapKey)).version > meta.map.version;
 }
 
-async function repairFurther(dataDir: string, parts: RepairParts): Promise<RepairReport[]> {
+async function repairOtherShards(dataDir: string, parts: RepairParts): Promise<RepairReport[]> {
   const { disk, clock } = parts;
   const meta = await readStore(dataDir, parts, metaIn);
   const reports: RepairReport[] = [];
@@ -106,7 +112,7 @@ async function repairFurther(dataDir: string, parts: RepairParts): Promise<Repai
   for (let shard = META_SHARD + 1; shard <= highest; shard++) {
     const path = shardDirectory(dataDir, shard);
     await disk.makeDirectory(path);
-    if (await readLocked(path, parts, (view) => isUnheardOf(meta, shard, view))) {
+    if (await readLocked(path, parts, (view) => isUnknownToMetaShard(meta, shard, view))) {
       const aside = `${dataDir}/shard-${shard}-lost-${Math.floor(clock.now())}`;
       await disk.rename(path, aside);
       const text = `All of shard ${shard}: shard 0 is older than this shard. Its files are in ${aside}`;

@@ -5,19 +5,19 @@ import { join } from "node:path";
 import { test } from "node:test";
 import { hasCode } from "../../../test/support/test-shard.ts";
 import { open } from "../../engine/open/open.ts";
-import { letIn } from "./let-in.ts";
+import { resetUserPassword } from "./let-in.ts";
 
-test("letIn() needs a database that can be opened here", async (t) => {
+test("resetUserPassword() needs a database that can be opened here", async (t) => {
   const path = await mkdtemp(join(tmpdir(), "cronosdb-let-in-"));
   t.after(() => rm(path, { recursive: true, force: true }));
   const options = { user: "default", warn: () => {} };
-  await assert.rejects(letIn(path, options), hasCode("NOT_FOUND"));
+  await assert.rejects(resetUserPassword(path, options), hasCode("NOT_FOUND"));
   await mkdir(join(path, "store"));
   await writeFile(join(path, "store", "base.mdb"), "");
   await writeFile(join(path, "node"), "{}");
-  await assert.rejects(letIn(path, options), /belongs to a node of a cluster/);
+  await assert.rejects(resetUserPassword(path, options), /belongs to a node of a cluster/);
   const alone = join(path, "alone");
   await (await open(alone)).close();
-  assert.match(await letIn(alone, options), /^\S{32,}$/);
-  await assert.rejects(letIn(alone, { ...options, user: "nobody" }), /no user nobody/);
+  assert.match(await resetUserPassword(alone, options), /^\S{32,}$/);
+  await assert.rejects(resetUserPassword(alone, { ...options, user: "nobody" }), /no user nobody/);
 });

@@ -13,7 +13,7 @@ const DIGITS = 32;
 /** The maximum password size, chosen to fit into HTTP and gRPC headers and into AUTH. */
 const PASSWORD_BYTES_MAX = 4096;
 
-export interface LetInOptions {
+export interface ResetPasswordOptions {
   readonly user: string;
   /** The new password as a binary string. If omitted, a password is generated. */
   readonly password?: string | undefined;
@@ -25,9 +25,9 @@ export interface LetInOptions {
  * default user also regains all permissions. Rejects with NOT_FOUND if the database or user does
  * not exist.
  */
-export async function letIn(
+export async function resetUserPassword(
   dataDir: string,
-  { user, password: given, warn }: LetInOptions,
+  { user, password: given, warn }: ResetPasswordOptions,
 ): Promise<string> {
   const asked = given === undefined ? undefined : checkedPassword(given);
   const disk = new RealDisk();

@@ -9,22 +9,26 @@ import type { Workflow } from "../../protocols/http/routes/workflow-routes.ts";
 import type { ValueOf } from "../../protocols/http/schema.ts";
 
 /** The response type of schema `S`, in which only the fields `Needed` are required. */
-type Answer<S, Needed extends keyof ValueOf<S>> = Partial<ValueOf<S>> & Pick<ValueOf<S>, Needed>;
+type PartialResponse<S, Needed extends keyof ValueOf<S>> = Partial<ValueOf<S>> &
+  Pick<ValueOf<S>, Needed>;
 
-export type TopicAnswer = Answer<typeof Topic, "topic" | "paused" | "pending">;
-export type GroupAnswer = Omit<Answer<typeof Group, "group" | "topic" | "paused">, "members"> & {
+export type TopicResponse = PartialResponse<typeof Topic, "topic" | "paused" | "pending">;
+export type GroupResponse = Omit<
+  PartialResponse<typeof Group, "group" | "topic" | "paused">,
+  "members"
+> & {
   readonly members?: readonly { readonly credits: number }[];
 };
-export type ScheduleAnswer = Pick<
+export type ScheduleResponse = Pick<
   ValueOf<typeof StoredScheduleBody>,
   "topic" | "name" | "cron" | "timeZone" | "paused" | "nextAt" | "runs"
 > & { readonly lastRun?: { readonly outcome: string } };
-export type ErrorAnswer = Omit<ValueOf<typeof DeadLetterErrorBody>, "example">;
+export type DeadLetterErrorResponse = Omit<ValueOf<typeof DeadLetterErrorBody>, "example">;
 export type TaskResponse = ValueOf<typeof TaskBody>;
-export type WorkflowAnswer = ValueOf<typeof Workflow>;
-export type Backlog = Pick<TopicAnswer, "waiting" | "retrying" | "out" | "dead" | "oldestDueAt">;
+export type WorkflowResponse = ValueOf<typeof Workflow>;
+export type Backlog = Pick<TopicResponse, "waiting" | "retrying" | "out" | "dead" | "oldestDueAt">;
 
-export interface EventAnswer {
+export interface EventResponse {
   readonly topic: string;
   readonly id: string;
   readonly payload?: string;
@@ -38,7 +42,7 @@ export interface EventAnswer {
   readonly dueAt?: number;
 }
 
-export interface DeadLetterAnswer extends EventAnswer {
+export interface DeadLetterResponse extends EventResponse {
   readonly group: string;
   readonly attempts: number;
   readonly lastError: string;
@@ -46,30 +50,30 @@ export interface DeadLetterAnswer extends EventAnswer {
 }
 
 /** An entry in an event's history, or a notification sent to the watchers of a topic. */
-export type NoteAnswer = Omit<ValueOf<typeof NoticeBody>, "id"> & { readonly id?: string };
+export type EventNoticeResponse = Omit<ValueOf<typeof NoticeBody>, "id"> & { readonly id?: string };
 
-export interface LifeAnswer extends EventAnswer {
+export interface EventHistoryResponse extends EventResponse {
   readonly state: string;
   readonly groups: ValueOf<typeof lifecycleFields.groups>;
-  readonly history: readonly NoteAnswer[];
+  readonly history: readonly EventNoticeResponse[];
 }
 
-export interface SearchAnswer<Item> {
+export interface SearchResponse<Item> {
   readonly items: readonly Item[];
   readonly next?: string;
   readonly scanned: number;
 }
 
-export interface SeriesAnswer {
+export interface SeriesResponse {
   readonly name?: string;
   readonly tags?: Readonly<Record<string, string>>;
   readonly columns?: readonly string[];
   readonly values?: readonly (readonly (string | number | bigint | boolean | null)[])[];
 }
 
-export interface ResultAnswer {
+export interface StatementResponse {
   readonly statement_id?: number;
-  readonly series?: readonly SeriesAnswer[];
+  readonly series?: readonly SeriesResponse[];
   readonly messages?: readonly { readonly text: string }[];
   readonly error?: string;
 }

@@ -1,19 +1,19 @@
 /** Holds the parsed arguments of a built-in command. */
 import { assert } from "../../base/assert.ts";
 import type { ParameterName } from "./parameters.ts";
-import type { Run } from "./session.ts";
+import type { CommandContext } from "./session.ts";
 import type { Token } from "./tokens.ts";
 
-export type WordAction = (run: Run, given: Arguments) => Promise<void>;
+export type BuiltinAction = (run: CommandContext, given: ParsedArguments) => Promise<void>;
 
 /**
  * A parsed argument. Times are in Unix milliseconds, durations in milliseconds, and rates per
  * second.
  */
-export type Value = Token | number | true;
+export type ArgumentValue = Token | number | true;
 
-export class Arguments {
-  readonly values = new Map<ParameterName, Value>();
+export class ParsedArguments {
+  readonly values = new Map<ParameterName, ArgumentValue>();
   readonly tags = new Map<string, string>();
   /** The InfluxQL statement, if the command was given one instead of arguments. */
   query: string | undefined;

@@ -1,47 +1,51 @@
 /**
  * Defines the common column types, and prints a command's result as a list or as a single outcome.
  */
-import { countText, spanText, timeText } from "./people-text.ts";
-import { bytesText, safeJson, safeLine } from "./safe-text.ts";
+import { countText, humanDuration, timeText } from "./people-text.ts";
+import { escapeBytes, safeJson, safeLine } from "./safe-text.ts";
 import { Table } from "./table.ts";
-import type { Column, View } from "./table.ts";
+import type { Column, OutputContext } from "./table.ts";
 import { TIME_MAX } from "./typed-time.ts";
 
-type Of<Row, Value> = (row: Row) => Value | undefined;
+type Accessor<Row, Value> = (row: Row) => Value | undefined;
 
-export function textColumn<Row>(name: string, value: Of<Row, string>): Column<Row> {
+export function textColumn<Row>(name: string, value: Accessor<Row, string>): Column<Row> {
   return { name, value };
 }
 
-export function countColumn<Row>(name: string, value: Of<Row, number>): Column<Row> {
-  return { name, value, shown: (row) => textIf(value(row), countText), isRight: true };
+export function countColumn<Row>(name: string, value: Accessor<Row, number>): Column<Row> {
+  return { name, value, shown: (row) => formatOptional(value(row), countText), isRight: true };
 }
 
-export function timeColumn<Row>(name: string, timeOf: Of<Row, number>): Column<Row> {
+export function timeColumn<Row>(name: string, timeOf: Accessor<Row, number>): Column<Row> {
   return {
     name,
     value(row) {
       const time = timeOf(row);
       return time === undefined || time > TIME_MAX ? time : { time: new Date(time).toISOString() };
     },
-    shown: (row, zone) => textIf(timeOf(row), (time) => timeText(time, zone)),
+    shown: (row, zone) => formatOptional(timeOf(row), (time) => timeText(time, zone)),
   };
 }
 
 /**
  * Creates a column that shows the elapsed time in tables, and the timestamp in the other formats.
  */
-export function ageColumn<Row>(name: string, timeOf: Of<Row, number>): Column<Row> {
-  const shown = (row: Row): string => textIf(timeOf(row), (time) => spanText(Date.now() - time));
+export function ageColumn<Row>(name: string, timeOf: Accessor<Row, number>): Column<Row> {
+  const shown = (row: Row): string =>
+    formatOptional(timeOf(row), (time) => humanDuration(Date.now() - time));
   return { ...timeColumn(name, timeOf), shown, isRight: true };
 }
 
-export function textIf<Value>(value: Value | undefined, textOf: (value: Value) => string): string {
+export function formatOptional<Value>(
+  value: Value | undefined,
+  textOf: (value: Value) => string,
+): string {
   return value === undefined ? "" : textOf(value);
 }
 
 export function payloadText(event: { payload?: string; payloadBase64?: string }): string {
-  return event.payload ?? bytesText(Buffer.from(event.payloadBase64 ?? "", "base64"));
+  return event.payload ?? escapeBytes(Buffer.from(event.payloadBase64 ?? "", "base64"));
 }
 
 export function tagsText(tags: Readonly<Record<string, string>> = {}): string {
@@ -50,7 +54,7 @@ export function tagsText(tags: Readonly<Record<string, string>> = {}): string {
     .join(" ");
 }
 
-export interface List<Row> {
+export interface PagedList<Row> {
   readonly columns: readonly Column<Row>[];
   readonly pages: Iterable<readonly Row[]> | AsyncIterable<readonly Row[]>;
   /** Converts a row for JSON output. By default, the row is printed as it is. */
@@ -60,7 +64,7 @@ export interface List<Row> {
 }
 
 /** Prints a paged list. Each page is fetched only after the previous page has been written. */
-export async function printList<Row>(view: View, list: List<Row>): Promise<void> {
+export async function printList<Row>(view: OutputContext, list: PagedList<Row>): Promise<void> {
   const table = new Table(view, list.columns, list.jsonOf);
   for await (const rows of list.pages) await table.add(rows);
   if (table.count === 0 && view.format === "table") await view.screen.print([safeLine(list.empty)]);
@@ -70,6 +74,6 @@ export async function printList<Row>(view: View, list: List<Row>): Promise<void>
  * Prints the result of a change: the server's response in JSON format, or `sentence` in any other
  * format.
  */
-export function printOutcome(view: View, answer: object, sentence: string): Promise<void> {
+export function printOutcome(view: OutputContext, answer: object, sentence: string): Promise<void> {
   return view.screen.print([view.format === "json" ? safeJson(answer) : safeLine(sentence)]);
 }

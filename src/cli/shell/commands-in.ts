@@ -2,8 +2,8 @@
  * Assembles input lines into commands. Only InfluxQL spans several lines, up to a `;` or an empty
  * line.
  */
-import { wrongUse } from "./failures.ts";
-import { endsQuery, statementOf } from "./statement.ts";
+import { usageError } from "./failures.ts";
+import { endsQuery, classifyLine } from "./statement.ts";
 
 /** The maximum length of a command, enough for a fully escaped 16 MB value. */
 const COMMAND_CHARS_MAX = 64 * 1024 * 1024;
@@ -23,7 +23,7 @@ export class CommandBuffer {
 
   /** Adds a line, and returns the command if the line completes it. */
   add(line: string): string | undefined {
-    if (!this.isOpen && statementOf(line).kind !== "query") return line;
+    if (!this.isOpen && classifyLine(line).kind !== "query") return line;
     this.#text += `${line}\n`;
     if (this.#text.length > COMMAND_CHARS_MAX) {
       this.take();
@@ -46,7 +46,7 @@ export interface ScriptCommand {
 }
 
 /** Yields each command of a script as soon as it is complete. */
-export async function* commandsIn(
+export async function* readScriptCommands(
   parts: AsyncIterable<string> | Iterable<string>,
 ): AsyncGenerator<ScriptCommand> {
   const buffer = new CommandBuffer();
@@ -74,5 +74,5 @@ async function* linesIn(parts: AsyncIterable<string> | Iterable<string>): AsyncG
 }
 
 function tooLong(): Error {
-  return wrongUse(`A command must have at most ${COMMAND_CHARS_MAX} characters`);
+  return usageError(`A command must have at most ${COMMAND_CHARS_MAX} characters`);
 }

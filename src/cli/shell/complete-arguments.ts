@@ -2,14 +2,14 @@
  * Completes a `cronosdb` command line, using the command tree and names fetched from the server.
  */
 import type { Command, Option } from "commander";
-import { COMPLETION_MS_MAX, completeWord } from "./complete-word.ts";
-import { filesAnswer } from "./completion-scripts.ts";
-import type { Machine } from "./machine.ts";
+import { COMPLETION_MS_MAX, completeBuiltinArguments } from "./complete-word.ts";
+import { completeFilesMarker } from "./completion-scripts.ts";
+import type { ShellProcess } from "./machine.ts";
 import { safeLine } from "./safe-text.ts";
 import { databaseNames, namespaceNames } from "./server-names.ts";
-import { Run, Session } from "./session.ts";
-import { tokenOf } from "./tokens.ts";
-import { wordNamed } from "./words.ts";
+import { CommandContext, ShellSession } from "./session.ts";
+import { tokenFromArgument } from "./tokens.ts";
+import { findBuiltinCommand } from "./words.ts";
 
 interface Line {
   readonly command: Command;
@@ -25,16 +25,16 @@ interface Line {
  * printed into the user's command line.
  */
 export async function completeArguments(
-  machine: Machine,
+  machine: ShellProcess,
   program: Command,
   args: readonly string[],
 ): Promise<string[]> {
   const begun = args.at(-1) ?? "";
   const line = readLine(program, args.slice(0, -1));
   const found = await candidates(machine, line, begun).catch(() => []);
-  if (found === undefined) return [filesAnswer];
+  if (found === undefined) return [completeFilesMarker];
   return [...new Set(found)].filter((each) => {
-    return each.startsWith(begun) && safeLine(each) === each && each !== filesAnswer;
+    return each.startsWith(begun) && safeLine(each) === each && each !== completeFilesMarker;
   });
 }
 
@@ -60,14 +60,14 @@ function readLine(program: Command, args: readonly string[]): Line {
 
 /** Returns the candidates, or undefined if file names should be completed. */
 async function candidates(
-  machine: Machine,
+  machine: ShellProcess,
   { command, options, operands, open }: Line,
   begun: string,
 ): Promise<readonly string[] | undefined> {
-  const fromServer = async (ask: (run: Run) => Promise<string[]>): Promise<string[]> => {
+  const fromServer = async (ask: (run: CommandContext) => Promise<string[]>): Promise<string[]> => {
     const { server = command.name() === "shell" ? operands[0] : undefined } = options;
-    const session = new Session(machine, { ...options, server });
-    const run = new Run(session, AbortSignal.timeout(COMPLETION_MS_MAX));
+    const session = new ShellSession(machine, { ...options, server });
+    const run = new CommandContext(session, AbortSignal.timeout(COMPLETION_MS_MAX));
     return ask(run).finally(() => session.close());
   };
   if (open?.long === "--db") return fromServer(databaseNames);
@@ -86,12 +86,14 @@ async function candidates(
       .visibleCommands(command)
       .map((each) => each.name());
   }
-  const word = command.parent?.parent === null ? wordNamed(command.name()) : undefined;
+  const word = command.parent?.parent === null ? findBuiltinCommand(command.name()) : undefined;
   if (word === undefined) {
     const argument =
       command.registeredArguments[operands.length] ?? command.registeredArguments.at(-1);
     return argument === undefined || argument.name() === "url" ? [] : argument.argChoices;
   }
   if (operands.at(-1) === "file" && word.clauses.includes("file")) return undefined;
-  return fromServer((run) => completeWord(run, { word, tokens: operands.map(tokenOf), begun }));
+  return fromServer((run) =>
+    completeBuiltinArguments(run, { word, tokens: operands.map(tokenFromArgument), begun }),
+  );
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../test/support/shell-fixture.ts";
 import { completeLine } from "./complete-line.ts";
-import { Session } from "./session.ts";
+import { ShellSession } from "./session.ts";
 
 test("completeLine() offers commands, keywords and names from the server", async (t) => {
   const { script, machine, bury, prompt } = await shellFixture(t);
@@ -16,7 +16,7 @@ test("completeLine() offers commands, keywords and names from the server", async
     "NAMESPACE CREATE shop.eu",
   ];
   assert.equal((await script(data.join("\n"))).status, 0);
-  const session = new Session(machine(), { db: "home" });
+  const session = new ShellSession(machine(), { db: "home" });
   t.after(() => session.close());
   const cases = {
     sched: ["schedules", "schedule"],

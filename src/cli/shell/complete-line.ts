@@ -5,8 +5,8 @@
 import { readdir } from "node:fs/promises";
 import type { CompleterResult } from "node:readline";
 import { quoteName } from "../../influxql/quote.ts";
-import { Arguments } from "./arguments.ts";
-import { COMPLETION_MS_MAX, completeWord } from "./complete-word.ts";
+import { ParsedArguments } from "./arguments.ts";
+import { COMPLETION_MS_MAX, completeBuiltinArguments } from "./complete-word.ts";
 import { safeLine } from "./safe-text.ts";
 import {
   columnNames,
@@ -15,15 +15,15 @@ import {
   keyNames,
   measurementNames,
   namespaceNames,
-  valuesOf,
+  fetchParameterValues,
 } from "./server-names.ts";
-import { Run } from "./session.ts";
-import type { Session } from "./session.ts";
-import { shellCommands } from "./shell-commands.ts";
-import { queryWords, statementOf } from "./statement.ts";
-import { formats } from "./formats.ts";
-import { tokensOf, typedAs } from "./tokens.ts";
-import { words } from "./words.ts";
+import { CommandContext } from "./session.ts";
+import type { ShellSession } from "./session.ts";
+import { metaCommands } from "./shell-commands.ts";
+import { influxqlVerbs, classifyLine } from "./statement.ts";
+import { outputFormats } from "./formats.ts";
+import { tokenize, quoteToken } from "./tokens.ts";
+import { builtinCommands } from "./words.ts";
 import { cityOfTimeZone } from "../../base/time-zone.ts";
 
 const CANDIDATES_MAX = 400;
@@ -48,11 +48,11 @@ const queryKeywords = "FROM WHERE GROUP ORDER LIMIT AND OR AS INTO FILL DESC ON 
  * multi-line statement.
  */
 export async function completeLine(
-  session: Session,
+  session: ShellSession,
   line: string,
   earlier = "",
 ): Promise<CompleterResult> {
-  const run = new Run(session, AbortSignal.timeout(COMPLETION_MS_MAX));
+  const run = new CommandContext(session, AbortSignal.timeout(COMPLETION_MS_MAX));
   const isQuery = earlier !== "" || /^\s*watch\s+select\s/i.test(line) || isOfQuery(line);
   const begun = (isQuery ? /"?[\p{L}\p{N}_]*$/u : /\S*$/).exec(line.slice(-300))?.[0] ?? "";
   const before = earlier + line.slice(0, line.length - begun.length);
@@ -67,11 +67,15 @@ export async function completeLine(
 }
 
 function isOfQuery(line: string): boolean {
-  return /\s/.test(line.trimStart()) && statementOf(line).kind === "query";
+  return /\s/.test(line.trimStart()) && classifyLine(line).kind === "query";
 }
 
-async function inCommand(run: Run, before: string, begun: string): Promise<readonly string[]> {
-  const statement = statementOf(before);
+async function inCommand(
+  run: CommandContext,
+  before: string,
+  begun: string,
+): Promise<readonly string[]> {
+  const statement = classifyLine(before);
   switch (statement.kind) {
     case "nothing":
       return firstWords(run, begun);
@@ -79,9 +83,9 @@ async function inCommand(run: Run, before: string, begun: string): Promise<reado
       return statement.rest === "" ? afterShellCommand(run, statement.name, begun) : [];
     case "word": {
       const { word, rest } = statement;
-      const names = await completeWord(run, { word, tokens: tokensOf(rest), begun });
+      const names = await completeBuiltinArguments(run, { word, tokens: tokenize(rest), begun });
       const isShow = word.name === "show" && rest === "" && begun !== "";
-      return [...names.map(typedAs), ...(isShow ? inCaseOf(begun, followersOf("show")) : [])];
+      return [...names.map(quoteToken), ...(isShow ? inCaseOf(begun, followersOf("show")) : [])];
     }
     case "redis":
       return afterRedisCommand(run, before.trim().toLowerCase(), begun);
@@ -90,23 +94,26 @@ async function inCommand(run: Run, before: string, begun: string): Promise<reado
   }
 }
 
-async function firstWords(run: Run, begun: string): Promise<readonly string[]> {
-  const own = [...words.map(({ name }) => name), ...shellCommands.flatMap(({ names }) => names)];
+async function firstWords(run: CommandContext, begun: string): Promise<readonly string[]> {
+  const own = [
+    ...builtinCommands.map(({ name }) => name),
+    ...metaCommands.flatMap(({ names }) => names),
+  ];
   // Without a prefix, omit the hundreds of Redis commands, which would bury the shell's own
   // commands.
   if (begun === "" || begun.startsWith("\\")) return own;
   const ofServer = (await commandNames(run).catch(() => [])).filter((name) => !name.includes("|"));
-  return [...own, ...inCaseOf(begun, [...queryWords, "insert", ...ofServer])];
+  return [...own, ...inCaseOf(begun, [...influxqlVerbs, "insert", ...ofServer])];
 }
 
 async function afterShellCommand(
-  run: Run,
+  run: CommandContext,
   name: string,
   begun: string,
 ): Promise<readonly string[]> {
   if (name === "use") return (await databaseNames(run)).map((each) => quoteName(each));
   if (name === "help") return firstWords(run, begun);
-  if (name === "\\o") return formats;
+  if (name === "\\o") return outputFormats;
   if (name === "\\x" || name === "\\t") return ["on", "off"];
   if (name === "\\tz") {
     const zones = ["UTC", ...Intl.supportedValuesOf("timeZone")];
@@ -118,22 +125,32 @@ async function afterShellCommand(
   return entries.map((entry) => folder + entry.name + (entry.isDirectory() ? "/" : ""));
 }
 
-async function afterRedisCommand(run: Run, before: string, begun: string): Promise<string[]> {
+async function afterRedisCommand(
+  run: CommandContext,
+  before: string,
+  begun: string,
+): Promise<string[]> {
   if (/^namespace\s+(?:use|list|move|remove|exists)$/.test(before))
     return namespaceNames(run, begun);
   if (/\s/.test(before)) return [];
   if (before.startsWith("event.")) {
-    return (await valuesOf(run, "topic", { given: new Arguments(), begun })).map(typedAs);
+    return (await fetchParameterValues(run, "topic", { given: new ParsedArguments(), begun })).map(
+      quoteToken,
+    );
   }
   const seconds = (await commandNames(run)).filter((name) => name.startsWith(`${before}|`));
-  if (seconds.length === 0) return (await keyNames(run, begun)).map(typedAs);
+  if (seconds.length === 0) return (await keyNames(run, begun)).map(quoteToken);
   return inCaseOf(
     begun,
     seconds.map((name) => name.slice(before.length + 1)),
   );
 }
 
-async function inQuery(run: Run, before: string, begun: string): Promise<readonly string[]> {
+async function inQuery(
+  run: CommandContext,
+  before: string,
+  begun: string,
+): Promise<readonly string[]> {
   const last = /(\w+)\s+$/.exec(before.slice(-100))?.[1]?.toLowerCase() ?? "";
   if (followersOf(last).length > 0) return inCaseOf(begun, followersOf(last));
   const quoted = (names: readonly string[]): string[] => names.map((name) => quoteName(name));

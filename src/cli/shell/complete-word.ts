@@ -1,17 +1,17 @@
 /** Completes the arguments of a built-in command, both at the prompt and for bash, zsh and fish. */
 import type { ParameterName } from "./parameters.ts";
 import { ArgumentReader } from "./read-arguments.ts";
-import { valuesOf } from "./server-names.ts";
-import type { Run } from "./session.ts";
+import { fetchParameterValues } from "./server-names.ts";
+import type { CommandContext } from "./session.ts";
 import type { Token } from "./tokens.ts";
 import { keywordsOf, parameterOf } from "./word-grammar.ts";
-import type { Word } from "./words.ts";
+import type { BuiltinCommand } from "./words.ts";
 
 /** The timeout for fetching completions. It is short because the user is waiting. */
 export const COMPLETION_MS_MAX = 2000;
 
-export interface WordBegun {
-  readonly word: Word;
+export interface PartialCommand {
+  readonly word: BuiltinCommand;
   /** The complete tokens before the one being typed. */
   readonly tokens: readonly Token[];
   readonly begun: string;
@@ -29,9 +29,9 @@ const usual: Readonly<Partial<Record<ParameterName, readonly string[]>>> = {
  * Returns the candidates, which the caller must filter by prefix. Throws if the earlier arguments
  * are invalid.
  */
-export async function completeWord(
-  run: Run,
-  { word, tokens, begun }: WordBegun,
+export async function completeBuiltinArguments(
+  run: CommandContext,
+  { word, tokens, begun }: PartialCommand,
 ): Promise<string[]> {
   const reader = new ArgumentReader(word, { now: Date.now(), zone: run.zone });
   reader.read(tokens);
@@ -41,7 +41,7 @@ export async function completeWord(
     if (word.name === "publish" && name === "id") return [];
     const known = parameterOf(name).choices ?? usual[name];
     // Ignore errors, so that keywords are completed even without a server.
-    return known ?? valuesOf(run, name, { given, begun }).catch(() => []);
+    return known ?? fetchParameterValues(run, name, { given, begun }).catch(() => []);
   };
   if (unfinished !== undefined) return [...(await valuesFor(unfinished))];
   const [place, second] = freePlaces;

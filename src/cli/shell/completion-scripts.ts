@@ -4,7 +4,7 @@
  * file name completion.
  */
 
-export const filesAnswer = ":files";
+export const completeFilesMarker = ":files";
 
 const bash = String.raw`# In ~/.bashrc: source <(cronosdb completion bash)
 _cronosdb() {
@@ -17,7 +17,7 @@ _cronosdb() {
   [[ $begun == *[:=]* && $2 != *[:=]* ]] && kept="@{begun%"@{begun##*[:=]}"}"
   COMPREPLY=()
   while IFS= read -r candidate; do
-    if [[ $candidate == "${filesAnswer}" ]]; then
+    if [[ $candidate == "${completeFilesMarker}" ]]; then
       compopt -o default 2>/dev/null
     else
       COMPREPLY+=("$(printf %q "@{candidate#"$kept"}")")
@@ -33,7 +33,7 @@ _cronosdb() {
   local -a candidates
   candidates=(@{(f)"$("@{words[1]}" candidates -- "@{(@Q)words[2,CURRENT-1]}" \
     "@{(Q)PREFIX}" 2>/dev/null)"})
-  if [[ $candidates[1] == "${filesAnswer}" ]]; then
+  if [[ $candidates[1] == "${completeFilesMarker}" ]]; then
     _files
   else
     compadd -a candidates
@@ -49,7 +49,7 @@ function __cronosdb_complete
     set -l token (commandline --current-token --cut-at-cursor)
     set -l begun (string unescape -- "$token")
     set -l candidates ($words[1] candidates -- $words[2..] "$begun" 2>/dev/null)
-    if test "$candidates[1]" = "${filesAnswer}"
+    if test "$candidates[1]" = "${completeFilesMarker}"
         __fish_complete_path "$token"
     else
         string join -- \n $candidates

@@ -6,14 +6,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { decodeUserText } from "../../base/plain-text.ts";
 import { currentPlatform } from "../../ports/platform.ts";
-import { wrongUse } from "./failures.ts";
-import type { Session } from "./session.ts";
+import { usageError } from "./failures.ts";
+import type { ShellSession } from "./session.ts";
 
 /**
  * Returns the edited text. Throws if the editor exits with an error, which is also how users
  * cancel.
  */
-export async function editText({ machine, keyboard }: Session, text: string): Promise<string> {
+export async function editText({ machine, keyboard }: ShellSession, text: string): Promise<string> {
   const { hasUnixShell } = currentPlatform();
   const usual = hasUnixShell ? "vi" : "notepad";
   const editor = machine.env["VISUAL"] || machine.env["EDITOR"] || usual;
@@ -29,7 +29,7 @@ export async function editText({ machine, keyboard }: Session, text: string): Pr
       : spawn(`${editor} "${file}"`, { shell: true, stdio: "inherit" });
     const [status] = (await once(child, "exit")) as [number | null];
     if (status !== 0)
-      throw wrongUse(`${editor} failed, so nothing was run; set EDITOR to use another editor`);
+      throw usageError(`${editor} failed, so nothing was run; set EDITOR to use another editor`);
     return decodeUserText(await readFile(file), "What was edited");
   } finally {
     await rm(folder, { recursive: true, force: true });

@@ -1,8 +1,8 @@
 /** Defines the errors that end a shell command, and the exit status of each. */
 import { CronosError, isCronosError } from "../../base/errors.ts";
-import { NoConnection } from "../no-connection.ts";
+import { ConnectionError } from "../no-connection.ts";
 
-export const statuses = {
+export const shellExitCodes = {
   ok: 0,
   failed: 1,
   wrongUse: 2,
@@ -12,7 +12,7 @@ export const statuses = {
 } as const;
 
 /** An error that the server returned. */
-export class Refusal extends Error {
+export class ServerError extends Error {
   /** The HTTP status, or 0 for an error in a RESP reply or a query result. */
   readonly status: number;
   /** The delay from the server's Retry-After header, if there is one. */
@@ -34,22 +34,22 @@ export class Interrupted extends Error {}
 /**
  * Thrown if the user quits the pager or the output pipe is closed. It does not count as a failure.
  */
-export class ReadEnough extends Error {}
+export class OutputClosed extends Error {}
 
-export function wrongUse(message: string): CronosError {
+export function usageError(message: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", message);
 }
 
-export function statusOf(error: unknown): number {
-  if (error instanceof ReadEnough) return statuses.ok;
-  if (error instanceof Interrupted) return statuses.interrupted;
-  if (error instanceof NoConnection) return statuses.noConnection;
+export function exitCodeOf(error: unknown): number {
+  if (error instanceof OutputClosed) return shellExitCodes.ok;
+  if (error instanceof Interrupted) return shellExitCodes.interrupted;
+  if (error instanceof ConnectionError) return shellExitCodes.noConnection;
   const isWrong = error instanceof UnknownCommand || isCronosError(error, "INVALID_ARGUMENT");
-  return isWrong ? statuses.wrongUse : statuses.failed;
+  return isWrong ? shellExitCodes.wrongUse : shellExitCodes.failed;
 }
 
 /** Returns ": did you mean …?", or "" if there is no candidate. */
-export function suggestion(meant: string | undefined): string {
+export function suggestionSuffix(meant: string | undefined): string {
   return meant === undefined ? "" : `: did you mean ${meant}?`;
 }
 
@@ -58,6 +58,7 @@ export function suggestion(meant: string | undefined): string {
  * errors.
  */
 export function noneIfUnavailable(error: unknown): undefined {
-  if (error instanceof Refusal && (error.status === 403 || error.status === 404)) return undefined;
+  if (error instanceof ServerError && (error.status === 403 || error.status === 404))
+    return undefined;
   throw error;
 }

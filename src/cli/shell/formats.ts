@@ -8,5 +8,5 @@
  *   raw     tab-separated without a header, times in UTC
  */
 
-export const formats = ["table", "json", "csv", "raw"] as const;
-export type Format = (typeof formats)[number];
+export const outputFormats = ["table", "json", "csv", "raw"] as const;
+export type OutputFormat = (typeof outputFormats)[number];

@@ -1,15 +1,15 @@
 /** Implements the shell's `help` and `help NAME` commands. */
 import { nearestName } from "../../base/nearest-name.ts";
-import { suggestion, wrongUse } from "./failures.ts";
-import { askOverHttp } from "./redis-commands.ts";
+import { suggestionSuffix, usageError } from "./failures.ts";
+import { runRedisOverHttp } from "./redis-commands.ts";
 import { safeLine } from "./safe-text.ts";
-import type { Run } from "./session.ts";
-import { queryWords, sharedWords } from "./statement.ts";
-import { pairLines } from "./table.ts";
-import { clauseLines, usageOf } from "./word-grammar.ts";
-import { wordNamed, words } from "./words.ts";
+import type { CommandContext } from "./session.ts";
+import { influxqlVerbs, namesSharedWithRedis } from "./statement.ts";
+import { formatNameValueLines } from "./table.ts";
+import { argumentHelpLines, usageOf } from "./word-grammar.ts";
+import { findBuiltinCommand, builtinCommands } from "./words.ts";
 
-export interface Helped {
+export interface HelpEntry {
   readonly usage: string;
   readonly summary: string;
 }
@@ -21,24 +21,29 @@ const redis = {
 const influxql = { usage: "SELECT …; SHOW …;", summary: "InfluxQL; end with ; or an empty line" };
 const insert = { usage: "INSERT cpu,host=a load=0.5", summary: "Write a point" };
 
-export async function help(run: Run, name: string, own: readonly Helped[]): Promise<void> {
+export async function printHelp(
+  run: CommandContext,
+  name: string,
+  own: readonly HelpEntry[],
+): Promise<void> {
   if (name === "") return overview(run, own);
   const lower = name.toLowerCase();
-  const word = sharedWords.includes(lower) && name !== lower ? undefined : wordNamed(lower);
+  const word =
+    namesSharedWithRedis.includes(lower) && name !== lower ? undefined : findBuiltinCommand(lower);
   if (word !== undefined && name !== "SHOW") {
-    const lines = [word.summary, ...clauseLines(word), `Example: ${word.example}`];
+    const lines = [word.summary, ...argumentHelpLines(word), `Example: ${word.example}`];
     await run.screen.print([usageOf(word)], "bold");
     return run.screen.print(lines);
   }
-  const known = queryWords.includes(lower)
+  const known = influxqlVerbs.includes(lower)
     ? influxql
     : [...own, insert].find(({ usage }) => usage.toLowerCase().split(" ")[0] === lower);
   const { usage, summary } = known ?? (await commandHelp(run, lower));
   await run.screen.print([safeLine(`${usage}  ${summary}`)]);
 }
 
-async function overview({ screen }: Run, own: readonly Helped[]): Promise<void> {
-  const plain = words.map((word) => ({ usage: usageOf(word), summary: word.summary }));
+async function overview({ screen }: CommandContext, own: readonly HelpEntry[]): Promise<void> {
+  const plain = builtinCommands.map((word) => ({ usage: usageOf(word), summary: word.summary }));
   const parts = [
     ["Events and the server; help COMMAND shows the details", plain],
     [
@@ -49,17 +54,19 @@ async function overview({ screen }: Run, own: readonly Helped[]): Promise<void> 
   ] as const;
   for (const [title, rows] of parts) {
     await screen.print([title], "bold");
-    await screen.print(pairLines(rows.map(({ usage, summary }) => [`  ${usage}`, summary])));
+    await screen.print(
+      formatNameValueLines(rows.map(({ usage, summary }) => [`  ${usage}`, summary])),
+    );
   }
 }
 
-async function commandHelp(run: Run, name: string): Promise<Helped> {
-  const docs = await askOverHttp(run, ["COMMAND", "DOCS", name.replace(/\s+/, "|")]);
+async function commandHelp(run: CommandContext, name: string): Promise<HelpEntry> {
+  const docs = await runRedisOverHttp(run, ["COMMAND", "DOCS", name.replace(/\s+/, "|")]);
   const [found] = Object.values(docs as Record<string, { readonly summary: string }>);
   if (found !== undefined) return { usage: name.toUpperCase(), summary: found.summary };
   const meant = nearestName(
     name,
-    words.map((word) => word.name),
+    builtinCommands.map((word) => word.name),
   );
-  throw wrongUse(`No help for ${name}${suggestion(meant)}`);
+  throw usageError(`No help for ${name}${suggestionSuffix(meant)}`);
 }

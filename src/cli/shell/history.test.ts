@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { TestContext } from "node:test";
 import { test } from "node:test";
-import { History } from "./history.ts";
+import { CommandHistory } from "./history.ts";
 
 function fileFor(t: TestContext): string {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-history-"));
@@ -12,10 +12,10 @@ function fileFor(t: TestContext): string {
   return join(folder, "history");
 }
 
-test("History saves no passwords, and its file is private", (t) => {
+test("CommandHistory saves no passwords, and its file is private", (t) => {
   const file = fileFor(t);
   writeFileSync(file, "old\n", { mode: 0o644 });
-  const history = new History(file, assert.fail);
+  const history = new CommandHistory(file, assert.fail);
   const secret = [
     "auth x",
     '"AUTH" a x',
@@ -34,16 +34,20 @@ test("History saves no passwords, and its file is private", (t) => {
   assert.equal(readFileSync(file, "utf8"), "old\nGET auth:1\nSELECT v FROM m;\n");
   assert.equal(statSync(file).mode & 0o777, 0o600);
   assert.equal(history.lines.length, secret.length + 4);
-  assert.deepEqual(new History(file, assert.fail).lines, ["SELECT v FROM m;", "GET auth:1", "old"]);
+  assert.deepEqual(new CommandHistory(file, assert.fail).lines, [
+    "SELECT v FROM m;",
+    "GET auth:1",
+    "old",
+  ]);
 });
 
-test("History trims its file, and works without one", (t) => {
+test("CommandHistory trims its file, and works without one", (t) => {
   const file = fileFor(t);
   writeFileSync(file, Array.from({ length: 2500 }, (_, n) => `GET ${n}\n`).join(""));
-  assert.equal(new History(file, assert.fail).lines[0], "GET 2499");
+  assert.equal(new CommandHistory(file, assert.fail).lines[0], "GET 2499");
   assert.equal(readFileSync(file, "utf8").split("\n").length, 1001);
   const warnings: string[] = [];
-  const history = new History(join(file, "below"), (text) => warnings.push(text));
+  const history = new CommandHistory(join(file, "below"), (text) => warnings.push(text));
   history.add("topics", true);
   assert.deepEqual([history.lines, warnings.length], [["topics"], 1]);
 });

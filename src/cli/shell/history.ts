@@ -14,7 +14,7 @@ import {
 } from "node:fs";
 import { dirname, join } from "node:path";
 import { systemErrorCode } from "../../base/any-realm.ts";
-import type { Machine } from "./machine.ts";
+import type { ShellProcess } from "./machine.ts";
 import { withoutComment } from "./statement.ts";
 
 const LINES_MAX = 1000;
@@ -41,13 +41,13 @@ export function hasSecret(command: string): boolean {
 }
 
 /** Returns the path of the history file, or undefined if the user has no home directory. */
-export function historyFile({ env }: Machine): string | undefined {
+export function historyFile({ env }: ShellProcess): string | undefined {
   const usual = env["HOME"] ? join(env["HOME"], ".local/state") : env["LOCALAPPDATA"];
   const state = env["XDG_STATE_HOME"] || usual;
   return state ? join(state, "cronosdb/history") : undefined;
 }
 
-export class History {
+export class CommandHistory {
   #file: string | undefined;
   readonly #warn: (text: string) => void;
   /** The commands, newest first. */

@@ -3,10 +3,10 @@ import { once } from "node:events";
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { NoConnection } from "../no-connection.ts";
-import { apiPath, HttpLink } from "./http-link.ts";
+import { ConnectionError } from "../no-connection.ts";
+import { apiPath, ShellHttpClient } from "./http-link.ts";
 
-test("HttpLink never retries a write, and distinguishes each kind of failure", async (t) => {
+test("ShellHttpClient never retries a write, and distinguishes each kind of failure", async (t) => {
   const seen: string[] = [];
   const server = createServer(({ url = "", method, socket }, answer) => {
     seen.push(`${method} ${url}`);
@@ -17,7 +17,7 @@ test("HttpLink never retries a write, and distinguishes each kind of failure", a
     else answer.end(url.endsWith("page") ? "<html>" : "{}");
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const link = new HttpLink(`127.0.0.1:${(server.address() as AddressInfo).port}/db/`);
+  const link = new ShellHttpClient(`127.0.0.1:${(server.address() as AddressInfo).port}/db/`);
   t.after(() => (link.close(), server.close()));
   const { signal } = new AbortController();
   const post = (path: string): Promise<unknown> => link.json({ method: "POST", path, signal });
@@ -26,5 +26,5 @@ test("HttpLink never retries a write, and distinguishes each kind of failure", a
   await assert.rejects(post("/busy"), { message: "Full (try again in 2 s)", status: 503 });
   assert.deepEqual(seen, ["GET /db/api/v1/a/../b%2Fc?x=1+2", "POST /db/lost", "POST /db/busy"]);
   await assert.rejects(post("/proxy"), /answers with the status 502$/);
-  await assert.rejects(post("/page"), NoConnection);
+  await assert.rejects(post("/page"), ConnectionError);
 });

@@ -3,18 +3,18 @@
  * such as INCR may already have run. Requests are independent, so the shell keeps working after a
  * server restart.
  */
-import { errorIn } from "../http-answer.ts";
-import type { HttpAnswer } from "../http-answer.ts";
+import { extractErrorMessage } from "../http-answer.ts";
+import type { HttpClientResponse } from "../http-answer.ts";
 import { HttpClient } from "../http-client.ts";
 import type { HttpRequest } from "../http-client.ts";
-import { NoConnection } from "../no-connection.ts";
-import { Refusal } from "./failures.ts";
+import { ConnectionError } from "../no-connection.ts";
+import { ServerError } from "./failures.ts";
 
 /**
  * The response timeout for the /api routes, which all do bounded work. Queries are limited by the
  * server instead.
  */
-const ANSWER_MS_MAX = 60_000;
+const RESPONSE_TIMEOUT_MS = 60_000;
 const REASON_CHARS_MAX = 2000;
 const SOCKETS_MAX = 8;
 /**
@@ -29,7 +29,7 @@ export interface ShellRequest extends HttpRequest {
   readonly signal: AbortSignal;
 }
 
-export class HttpLink extends HttpClient {
+export class ShellHttpClient extends HttpClient {
   /** Throws INVALID_ARGUMENT if `address` is not a valid HTTP address. */
   constructor(address: string) {
     super(address, { pool: { keepAlive: true, maxSockets: SOCKETS_MAX, timeout: IDLE_MS_MAX } });
@@ -37,24 +37,24 @@ export class HttpLink extends HttpClient {
   }
 
   /**
-   * Returns the response if its status indicates success. Throws Refusal, NoConnection or the
-   * signal's abort reason.
+   * Returns the response if its status indicates success. Throws ServerError, ConnectionError or
+   * the signal's abort reason.
    */
-  async open(asked: ShellRequest): Promise<HttpAnswer> {
-    const answerMs = asked.path === "/query" ? 0 : ANSWER_MS_MAX;
+  async open(asked: ShellRequest): Promise<HttpClientResponse> {
+    const answerMs = asked.path === "/query" ? 0 : RESPONSE_TIMEOUT_MS;
     // There is no idle timeout, because a stream may be quiet. Redirects are not followed, because
     // a command may contain a password.
     const answer = await this.send({ ...asked, answerMs, silenceMs: 0, redirects: 0 });
     const { status } = answer;
     const { headers } = answer.message;
     if (answer.ok || status === asked.alsoTaken) return answer;
-    const reason = errorIn(await answer.text()).slice(0, REASON_CHARS_MAX);
+    const reason = extractErrorMessage(await answer.text()).slice(0, REASON_CHARS_MAX);
     const isOurs = headers["content-type"]?.includes("json") === true && reason !== "";
     const message = isOurs ? reason : `${this.shown} answers with the status ${status}`;
     const seconds = Number(headers["retry-after"]);
-    if (Number.isNaN(seconds)) throw new Refusal(message, status);
+    if (Number.isNaN(seconds)) throw new ServerError(message, status);
     const when = message.includes("retry after") ? "" : ` (try again in ${seconds} s)`;
-    throw new Refusal(message + when, status, seconds * 1000);
+    throw new ServerError(message + when, status, seconds * 1000);
   }
 
   async json<Body>(asked: ShellRequest): Promise<Body> {
@@ -62,7 +62,7 @@ export class HttpLink extends HttpClient {
     try {
       return JSON.parse(text) as Body;
     } catch {
-      throw new NoConnection(`${this.shown} does not answer with JSON: is it CronosDB?`);
+      throw new ConnectionError(`${this.shown} does not answer with JSON: is it CronosDB?`);
     }
   }
 }

@@ -5,28 +5,34 @@
 import { isError } from "../../base/any-realm.ts";
 import { unreachable } from "../../base/assert.ts";
 import { nearestName, correctObviousTypo } from "../../base/nearest-name.ts";
-import { sourceBytes, unpacked } from "../transfer/source-bytes.ts";
+import { sourceBytes, gunzipIfNeeded } from "../transfer/source-bytes.ts";
 import { sourceText } from "../transfer/source-text.ts";
-import { commandsIn } from "./commands-in.ts";
+import { readScriptCommands } from "./commands-in.ts";
 import { editText } from "./edit-text.ts";
-import { ReadEnough, Refusal, suggestion, UnknownCommand, wrongUse } from "./failures.ts";
-import { spanText } from "./people-text.ts";
+import {
+  OutputClosed,
+  ServerError,
+  suggestionSuffix,
+  UnknownCommand,
+  usageError,
+} from "./failures.ts";
+import { humanDuration } from "./people-text.ts";
 import { RedisCommands } from "./redis-commands.ts";
-import { runWord } from "./run-word.ts";
+import { runBuiltin } from "./run-word.ts";
 import { commandNames } from "./server-names.ts";
-import type { Run, Session } from "./session.ts";
-import { shellCommandNamed } from "./shell-commands.ts";
+import type { CommandContext, ShellSession } from "./session.ts";
+import { metaCommandNamed } from "./shell-commands.ts";
 import type { ShellControl } from "./shell-commands.ts";
-import { bareCommands, queryWords, statementOf } from "./statement.ts";
-import type { Statement } from "./statement.ts";
-import { tokensOf } from "./tokens.ts";
-import { words } from "./words.ts";
+import { bareMetaCommands, influxqlVerbs, classifyLine } from "./statement.ts";
+import type { ShellStatement } from "./statement.ts";
+import { tokenize } from "./tokens.ts";
+import { builtinCommands } from "./words.ts";
 
 /** The maximum nesting depth of scripts that include other scripts. */
 const LEVELS_MAX = 8;
 
-/** Runs one command of a script and supplies it with a `Run`. */
-type Lender = (command: (run: Run) => Promise<void>) => Promise<void>;
+/** Runs one command of a script and supplies it with a `CommandContext`. */
+type CommandRunner = (command: (run: CommandContext) => Promise<void>) => Promise<void>;
 
 export class Interpreter implements ShellControl {
   readonly redis = new RedisCommands();
@@ -40,24 +46,24 @@ export class Interpreter implements ShellControl {
     return this.#isOver;
   }
 
-  async execute(run: Run, text: string): Promise<void> {
-    const statement = statementOf(text);
+  async execute(run: CommandContext, text: string): Promise<void> {
+    const statement = classifyLine(text);
     if (statement.kind === "nothing") return;
     if (statement.kind === "shell") {
-      return shellCommandNamed(statement.name).run(run, statement.rest, this);
+      return metaCommandNamed(statement.name).run(run, statement.rest, this);
     }
     this.lastCommand = text;
     const begin = performance.now();
     await this.#send(run, statement);
-    if (run.session.isTimed) run.screen.note(`Took ${spanText(performance.now() - begin)}`);
+    if (run.session.isTimed) run.screen.note(`Took ${humanDuration(performance.now() - begin)}`);
   }
 
   /** Runs the commands given with -c, or reads commands from standard input if there are none. */
-  async runInput(session: Session, commands: readonly string[] | undefined): Promise<void> {
-    const lend: Lender = (command) => session.run(command);
+  async runInput(session: ShellSession, commands: readonly string[] | undefined): Promise<void> {
+    const lend: CommandRunner = (command) => session.run(command);
     if (commands === undefined) {
       await this.#runScript(
-        sourceText(unpacked(session.machine.stdin, "standard input")),
+        sourceText(gunzipIfNeeded(session.machine.stdin, "standard input")),
         "Line",
         lend,
       );
@@ -68,12 +74,12 @@ export class Interpreter implements ShellControl {
     }
     const { transaction } = this.redis;
     if (transaction === undefined) return;
-    throw new Refusal(`The script ended inside its ${transaction}, which was rolled back`);
+    throw new ServerError(`The script ended inside its ${transaction}, which was rolled back`);
   }
 
-  async runFile(run: Run, file: string): Promise<void> {
+  async runFile(run: CommandContext, file: string): Promise<void> {
     if (this.#level === LEVELS_MAX)
-      throw wrongUse(`Scripts are nested more than ${LEVELS_MAX} levels deep`);
+      throw usageError(`Scripts are nested more than ${LEVELS_MAX} levels deep`);
     const text = sourceText(sourceBytes(file));
     this.#level++;
     try {
@@ -83,8 +89,8 @@ export class Interpreter implements ShellControl {
     }
   }
 
-  async editLast(run: Run): Promise<void> {
-    if (!run.screen.hasPerson) throw wrongUse("\\e needs a terminal");
+  async editLast(run: CommandContext): Promise<void> {
+    if (!run.screen.hasPerson) throw usageError("\\e needs a terminal");
     const text = await editText(run.session, this.lastCommand);
     await run.screen.print([text.trimEnd()], "dim");
     await this.#runScript([text], undefined, (command) => command(run));
@@ -102,14 +108,14 @@ export class Interpreter implements ShellControl {
   async #runScript(
     parts: AsyncIterable<string> | Iterable<string>,
     place: string | undefined,
-    lend: Lender,
+    lend: CommandRunner,
   ): Promise<void> {
-    for await (const { text, line } of commandsIn(parts)) {
+    for await (const { text, line } of readScriptCommands(parts)) {
       try {
         await lend(async (run) => {
           await this.execute(run, text);
           // Ctrl-C ends a watch without an error, but it must also stop the enclosing script.
-          if (run.signal.aborted) throw new ReadEnough();
+          if (run.signal.aborted) throw new OutputClosed();
         });
       } catch (error) {
         if (place !== undefined && isError(error) && error.message !== "") {
@@ -121,17 +127,20 @@ export class Interpreter implements ShellControl {
     }
   }
 
-  async #send(run: Run, statement: Exclude<Statement, { kind: "nothing" | "shell" }>) {
+  async #send(
+    run: CommandContext,
+    statement: Exclude<ShellStatement, { kind: "nothing" | "shell" }>,
+  ) {
     switch (statement.kind) {
       case "word":
-        if (statement.word.isChange) this.#checkOutside(statement.word.name);
-        return runWord(run, statement.word, statement.rest);
+        if (statement.word.isChange) this.#checkNoTransaction(statement.word.name);
+        return runBuiltin(run, statement.word, statement.rest);
       case "query": {
         const { runQuery } = await import("./series-commands.ts");
-        return runQuery(run, statement.text, () => this.#checkOutside("InfluxQL"));
+        return runQuery(run, statement.text, () => this.#checkNoTransaction("InfluxQL"));
       }
       case "points":
-        this.#checkOutside("INSERT");
+        this.#checkNoTransaction("INSERT");
         return (await import("./series-commands.ts")).insertPoints(run, statement.rest);
       case "redis":
         return this.#runRedis(run, statement.text);
@@ -141,33 +150,33 @@ export class Interpreter implements ShellControl {
   }
 
   /** Throws if a transaction is open, because ROLLBACK would not undo this change. */
-  #checkOutside(what: string): void {
+  #checkNoTransaction(what: string): void {
     const { transaction } = this.redis;
     if (transaction === undefined) return;
     const instead = what === "publish" ? ", or use EVENT.PUBLISH or PUBLISH" : "";
-    throw wrongUse(`${what} would not be part of the ${transaction}: end that first${instead}`);
+    throw usageError(`${what} would not be part of the ${transaction}: end that first${instead}`);
   }
 
-  async #runRedis(run: Run, text: string): Promise<void> {
-    const tokens = tokensOf(text);
+  async #runRedis(run: CommandContext, text: string): Promise<void> {
+    const tokens = tokenize(text);
     try {
       await this.redis.run(run, tokens);
     } catch (error) {
-      if (!(error instanceof Refusal && error.message.startsWith("ERR unknown command")))
+      if (!(error instanceof ServerError && error.message.startsWith("ERR unknown command")))
         throw error;
       const name = tokens[0]?.text ?? "";
-      const hint = suggestion(await meantCommand(run, name)) || ": help lists them";
+      const hint = suggestionSuffix(await suggestCommand(run, name)) || ": help lists them";
       throw new UnknownCommand(`Unknown command ${name}${hint}`);
     }
   }
 }
 
-async function meantCommand(run: Run, name: string): Promise<string | undefined> {
+async function suggestCommand(run: CommandContext, name: string): Promise<string | undefined> {
   const ofServer = await commandNames(run).catch(() => []);
-  const others = [...queryWords, "insert", ...ofServer.filter((each) => !each.includes("|"))];
+  const others = [...influxqlVerbs, "insert", ...ofServer.filter((each) => !each.includes("|"))];
   const known = [
-    ...words.map((word) => word.name),
-    ...bareCommands,
+    ...builtinCommands.map((word) => word.name),
+    ...bareMetaCommands,
     ...others.map((each) => each.toUpperCase()),
   ];
   const letters = (text: string): string => Array.from(text.toLowerCase()).sort().join("");

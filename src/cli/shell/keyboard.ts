@@ -12,7 +12,7 @@ import { PassThrough } from "node:stream";
 import { Fifo } from "../../base/fifo.ts";
 import { currentPlatform } from "../../ports/platform.ts";
 import { Interrupted } from "./failures.ts";
-import type { Machine } from "./machine.ts";
+import type { ShellProcess } from "./machine.ts";
 
 /**
  * The maximum number of buffered keys. Beyond it, reading pauses and the terminal holds the rest of
@@ -34,7 +34,7 @@ interface Press {
 }
 
 export class Keyboard {
-  readonly #machine: Machine;
+  readonly #machine: ShellProcess;
   readonly #interrupt: () => void;
   #presses = new Fifo<Press>();
   #wake: (() => void) | undefined;
@@ -43,7 +43,7 @@ export class Keyboard {
   #isEditing = false;
   #wasReturn = false;
 
-  constructor(machine: Machine, interrupt: () => void) {
+  constructor(machine: ShellProcess, interrupt: () => void) {
     this.#machine = machine;
     this.#interrupt = interrupt;
   }
@@ -85,12 +85,12 @@ export class Keyboard {
 
   /** Reads a line, ignoring keys that were typed before the prompt appeared. */
   answer(prompt: string): Promise<string | undefined> {
-    return this.#afresh(() => this.line({ prompt }));
+    return this.#withoutTypeAhead(() => this.line({ prompt }));
   }
 
   /** Reads a line without echo, ignoring keys that were typed before the prompt appeared. */
   secret(prompt: string, signal: AbortSignal): Promise<string> {
-    return this.#afresh(async () => {
+    return this.#withoutTypeAhead(async () => {
       // Enter raw mode before printing the prompt, or the terminal would echo the first keys.
       this.#open();
       this.#machine.stderr.write(prompt);
@@ -111,7 +111,7 @@ export class Keyboard {
 
   /** Waits for a key press. Returns its character, or its name if it is not printable. */
   key(signal: AbortSignal): Promise<string | undefined> {
-    return this.#afresh(async () => {
+    return this.#withoutTypeAhead(async () => {
       const press = await this.#next(signal);
       return press !== undefined && isPrintable(press)
         ? press.text
@@ -212,7 +212,7 @@ export class Keyboard {
     return this.#presses.shift();
   }
 
-  async #afresh<Result>(read: () => Promise<Result>): Promise<Result> {
+  async #withoutTypeAhead<Result>(read: () => Promise<Result>): Promise<Result> {
     const ahead = this.#presses;
     this.#presses = new Fifo();
     try {

@@ -1,13 +1,13 @@
 /** Reads a paged list up to the command's `limit`. */
 import type { Page } from "../../engine/events/page.ts";
-import type { Query } from "../http-client.ts";
-import type { Arguments } from "./arguments.ts";
+import type { QueryParameters } from "../http-client.ts";
+import type { ParsedArguments } from "./arguments.ts";
 
 const PAGE_ROWS = 500;
 
-export async function* pagesOf<Item>(
-  given: Arguments,
-  read: (query: Query) => Promise<Page<Item>>,
+export async function* fetchPages<Item>(
+  given: ParsedArguments,
+  read: (query: QueryParameters) => Promise<Page<Item>>,
 ): AsyncGenerator<readonly Item[]> {
   let left = given.number("limit") ?? Infinity;
   let after: string | undefined;

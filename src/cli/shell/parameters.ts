@@ -27,16 +27,16 @@ export interface Parameter {
 }
 
 /** The keyword for each kind of subject that can have limits. */
-export const subjectWords: Readonly<Record<SubjectKind, string>> = {
+export const limitSubjectKeywords: Readonly<Record<SubjectKind, string>> = {
   users: "user",
   keys: "key",
   namespaces: "namespace",
   databases: "database",
 };
 
-const ofLimits = Object.fromEntries(
+const limitParameters = Object.fromEntries(
   limitNames.map((name): [LimitName, Parameter] => {
-    const kinds = limitDefinitions[name].kinds.map((kind) => subjectWords[kind]);
+    const kinds = limitDefinitions[name].kinds.map((kind) => limitSubjectKeywords[kind]);
     const help = `For: ${kinds.join(", ")}`;
     const isSize = /bytes/i.test(name);
     return [
@@ -46,7 +46,7 @@ const ofLimits = Object.fromEntries(
   }),
 ) as Record<LimitName, Parameter>;
 
-export const parameters = {
+export const builtinParameters = {
   topic: { form: "TOPIC", help: "Only this topic" },
   group: { form: "GROUP", help: "Only this group" },
   schedule: { form: "NAME", help: "Apply to this schedule of the topic" },
@@ -76,7 +76,11 @@ export const parameters = {
   task: { form: "TASK", kind: "count", help: "Task number" },
   every: { form: "DURATION", kind: "duration", help: "Refresh interval; default 2s" },
   change: { form: "CHANGE", choices: ["set", "remove"], help: "Omit to list the limits" },
-  kind: { form: "KIND", choices: Object.values(subjectWords), help: "What the limits apply to" },
+  kind: {
+    form: "KIND",
+    choices: Object.values(limitSubjectKeywords),
+    help: "What the limits apply to",
+  },
   name: { form: "NAME", help: "Name; for an API key, DATABASE/KEY" },
   cron: { form: "CRON", help: "A cron line in quotes, @daily or @every 90m" },
   jitter: { form: "DURATION", kind: "duration", help: "Delay each run at random by up to this" },
@@ -93,9 +97,9 @@ export const parameters = {
   },
   runAction: { form: "ACTION", choices: ["start", "cancel", "retry"], help: "Action on the run" },
   signal: { form: "SIGNAL", help: "The name of the signal" },
-  ...ofLimits,
+  ...limitParameters,
   json: { help: "Print JSON Lines" },
   yes: { help: "Do not ask for confirmation" },
 } as const satisfies Record<string, Parameter>;
 
-export type ParameterName = keyof typeof parameters;
+export type ParameterName = keyof typeof builtinParameters;

@@ -1,7 +1,7 @@
 /** Formats numbers and times in human-readable form. */
 import { HELD_EVENT_DUE_TIME } from "../../models/events/messages/schedule-time.ts";
 import { TIME_MAX } from "./typed-time.ts";
-import type { Zone } from "./zone.ts";
+import type { ShellTimeZone } from "./zone.ts";
 
 const spanUnits = [
   ["d", 86_400],
@@ -16,7 +16,7 @@ export function countText(count: number): string {
 }
 
 /** Formats a count with its noun, such as "1 event" or "12 418 events". */
-export function counted(count: number, noun: string): string {
+export function countWithNoun(count: number, noun: string): string {
   return `${countText(count)} ${noun}${count === 1 ? "" : "s"}`;
 }
 
@@ -34,7 +34,7 @@ export function sizeText(bytes: number): string {
 }
 
 /** Formats a duration with its two largest units, such as "13m 56s", "2h" or "250ms". */
-export function spanText(ms: number): string {
+export function humanDuration(ms: number): string {
   if (ms < 999.5) return `${Math.max(0, Math.round(ms))}ms`;
   const largest = spanUnits.findIndex(([, size]) => Math.round(ms / 1000) >= size);
   const [, step] = spanUnits[largest + 1] ?? spanUnits[3];
@@ -51,27 +51,27 @@ export function spanText(ms: number): string {
  * Returns true for the placeholder due time of an event that waits for something other than the
  * clock.
  */
-export function isHeld(time: number): boolean {
+export function isHeldDueTime(time: number): boolean {
   return time >= HELD_EVENT_DUE_TIME;
 }
 
 /** Formats a time relative to `now`, such as "in 2h" or "5m ago". */
-export function distanceText(time: number, now: number): string {
+export function relativeTimeText(time: number, now: number): string {
   if (Math.abs(time - now) < 1000) return "now";
-  return time > now ? `in ${spanText(time - now)}` : `${spanText(now - time)} ago`;
+  return time > now ? `in ${humanDuration(time - now)}` : `${humanDuration(now - time)} ago`;
 }
 
 /** Formats a time as "16:30:52" if it is today, otherwise as "2030-01-31 16:30:52". */
-export function timeText(time: number, zone: Zone): string {
+export function timeText(time: number, zone: ShellTimeZone): string {
   if (Math.abs(time) > TIME_MAX) return String(time);
-  if (isHeld(time)) return "held";
+  if (isHeldDueTime(time)) return "held";
   const [day, rest = ""] = new Date(zone.wallOf(time)).toISOString().split("T");
   const isToday = zone.midnightOf(time) === zone.midnightOf(Date.now());
   return isToday ? rest.slice(0, 8) : `${day} ${rest.slice(0, 8)}`;
 }
 
 /** Formats a time in absolute and relative form, such as "18:00:00 (in 2h)". */
-export function momentText(time: number, zone: Zone): string {
-  if (isHeld(time)) return "held";
-  return `${timeText(time, zone)} (${distanceText(time, Date.now())})`;
+export function absoluteAndRelativeTime(time: number, zone: ShellTimeZone): string {
+  if (isHeldDueTime(time)) return "held";
+  return `${timeText(time, zone)} (${relativeTimeText(time, Date.now())})`;
 }

@@ -4,16 +4,16 @@
  */
 import { CommandBuffer } from "./commands-in.ts";
 import { completeLine } from "./complete-line.ts";
-import { NoConnection } from "../no-connection.ts";
-import { Interrupted, ReadEnough, Refusal, UnknownCommand } from "./failures.ts";
-import { History, historyFile } from "./history.ts";
+import { ConnectionError } from "../no-connection.ts";
+import { Interrupted, OutputClosed, ServerError, UnknownCommand } from "./failures.ts";
+import { CommandHistory, historyFile } from "./history.ts";
 import type { Interpreter } from "./interpreter.ts";
-import { askOverHttp } from "./redis-commands.ts";
+import { runRedisOverHttp } from "./redis-commands.ts";
 import { safeLine } from "./safe-text.ts";
-import type { Run, Session } from "./session.ts";
-import { statementOf } from "./statement.ts";
+import type { CommandContext, ShellSession } from "./session.ts";
+import { classifyLine } from "./statement.ts";
 import { failureText } from "./tell-failure.ts";
-import { widthOf } from "./text-width.ts";
+import { displayWidth } from "./text-width.ts";
 
 const PASSWORD_TRIES_MAX = 3;
 /**
@@ -23,7 +23,7 @@ const PASSWORD_TRIES_MAX = 3;
 const HINTS_MAX = 3;
 
 export class Prompt {
-  readonly #session: Session;
+  readonly #session: ShellSession;
   readonly #interpreter: Interpreter;
   readonly #buffer = new CommandBuffer();
   /** The user's home namespace, which applies until NAMESPACE USE. */
@@ -31,7 +31,7 @@ export class Prompt {
   #homeOf: unknown;
   #hintsLeft = HINTS_MAX;
 
-  constructor(session: Session, interpreter: Interpreter) {
+  constructor(session: ShellSession, interpreter: Interpreter) {
     this.#session = session;
     this.#interpreter = interpreter;
   }
@@ -42,25 +42,25 @@ export class Prompt {
   async run(): Promise<void> {
     const { machine, screen } = this.#session;
     await this.#session.run((run) => this.#greet(run));
-    const history = new History(historyFile(machine), (text) => screen.note(text));
+    const history = new CommandHistory(historyFile(machine), (text) => screen.note(text));
     while (!this.#interpreter.isOver) {
       try {
         const command = await this.#read(history);
         if (command === undefined) return;
         await this.#execute(command, history);
       } catch (error) {
-        this.#tell(error);
+        this.#reportError(error);
       }
     }
   }
 
-  async #greet(run: Run): Promise<void> {
+  async #greet(run: CommandContext): Promise<void> {
     const { session, signal, screen } = run;
     const { link, zone } = session;
     const answer = await link.open({ path: "/ping", signal });
     answer.message.resume();
     const version = answer.message.headers["x-cronosdb-version"];
-    if (version === undefined) throw new NoConnection(`${link.url.host} is not CronosDB`);
+    if (version === undefined) throw new ConnectionError(`${link.url.host} is not CronosDB`);
     await this.#logIn(run);
     const user = link.login?.user ?? "default";
     const line = `CronosDB ${version} at ${link.url.host}, user ${user}, times in ${zone.town}`;
@@ -68,13 +68,13 @@ export class Prompt {
     screen.note("Type help to see what there is, and exit to leave");
   }
 
-  async #logIn(run: Run): Promise<void> {
+  async #logIn(run: CommandContext): Promise<void> {
     const { link, keyboard } = run.session;
     for (let tries = 0; ; tries++) {
       try {
         return await this.#findHome(run);
       } catch (error) {
-        const isRefused = error instanceof Refusal && error.status === 401;
+        const isRefused = error instanceof ServerError && error.status === 401;
         if (!isRefused || tries === PASSWORD_TRIES_MAX) throw error;
         if (link.login?.password) run.screen.note(safeLine(error.message), "red");
       }
@@ -84,19 +84,19 @@ export class Prompt {
     }
   }
 
-  async #findHome(run: Run): Promise<void> {
+  async #findHome(run: CommandContext): Promise<void> {
     this.#homeOf = run.session.link.login;
-    const ask = askOverHttp(run, ["NAMESPACE", "CURRENT"]);
+    const ask = runRedisOverHttp(run, ["NAMESPACE", "CURRENT"]);
     const current = await ask.catch((error: unknown) => {
       // A user who is denied this command or is rate-limited can still use the shell.
-      if (error instanceof Refusal && [403, 429].includes(error.status)) return "";
+      if (error instanceof ServerError && [403, 429].includes(error.status)) return "";
       throw error;
     });
     this.#home = String(current);
   }
 
   /** Reads the next complete command. Returns undefined at the end of the input. */
-  async #read(history: History): Promise<string | undefined> {
+  async #read(history: CommandHistory): Promise<string | undefined> {
     const buffer = this.#buffer;
     for (;;) {
       const line = await this.#session.keyboard.line({
@@ -106,7 +106,7 @@ export class Prompt {
       });
       if (line === undefined) return undefined;
       // As in psql, the shell's own commands work in the middle of a statement.
-      if (buffer.isOpen && /^\s*\\/.test(line) && statementOf(line).kind === "shell") {
+      if (buffer.isOpen && /^\s*\\/.test(line) && classifyLine(line).kind === "shell") {
         if (line.trim() === "\\e") this.#interpreter.lastCommand = buffer.take();
         return line;
       }
@@ -116,7 +116,7 @@ export class Prompt {
     }
   }
 
-  async #execute(command: string, history: History): Promise<void> {
+  async #execute(command: string, history: CommandHistory): Promise<void> {
     const session = this.#session;
     let isKnown = true;
     try {
@@ -132,9 +132,9 @@ export class Prompt {
     }
   }
 
-  #tell(error: unknown): void {
+  #reportError(error: unknown): void {
     const { screen, keyboard } = this.#session;
-    if (error instanceof ReadEnough) return;
+    if (error instanceof OutputClosed) return;
     this.#buffer.take();
     const text = failureText(error, "log in with: AUTH user password");
     if (text !== "") screen.note(text, error instanceof Interrupted ? "dim" : "red");
@@ -148,6 +148,6 @@ export class Prompt {
     const { transaction } = this.#interpreter.redis;
     const place = [namespace, database].filter((part) => part).join("/");
     const text = safeLine(transaction === undefined ? place : `${place} (${transaction})`);
-    return `${this.#buffer.isOpen ? "...".padStart(widthOf(text)) : text}> `;
+    return `${this.#buffer.isOpen ? "...".padStart(displayWidth(text)) : text}> `;
   }
 }

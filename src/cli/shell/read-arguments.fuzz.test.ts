@@ -4,14 +4,17 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rounds, seeds } from "../../../test/support/torture.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { parameters } from "./parameters.ts";
+import { builtinParameters } from "./parameters.ts";
 import { readArguments } from "./read-arguments.ts";
-import { tokenOf } from "./tokens.ts";
-import { words } from "./words.ts";
-import { Zone } from "./zone.ts";
+import { tokenFromArgument } from "./tokens.ts";
+import { builtinCommands } from "./words.ts";
+import { ShellTimeZone } from "./zone.ts";
 
-const moment = { now: Date.parse("2030-01-31T12:00:00Z"), zone: new Zone("Europe/Berlin") };
-const names = Object.keys(parameters);
+const moment = {
+  now: Date.parse("2030-01-31T12:00:00Z"),
+  zone: new ShellTimeZone("Europe/Berlin"),
+};
+const names = Object.keys(builtinParameters);
 const values = [
   "2h",
   "9:00",
@@ -35,10 +38,14 @@ const texts = fc.oneof(
 for (const seed of seeds(1, 20)) {
   test(`readArguments() keeps a token that it does not know, or refuses it, seed ${seed}`, () => {
     const isKept = (at: number, given: string[], place: number): void => {
-      const word = words[at];
+      const word = builtinCommands[at];
       assert.ok(word !== undefined);
       try {
-        const read = readArguments(word, given.toSpliced(place, 0, "odd").map(tokenOf), moment);
+        const read = readArguments(
+          word,
+          given.toSpliced(place, 0, "odd").map(tokenFromArgument),
+          moment,
+        );
         const all = [...read.values.values()];
         assert.ok(all.some((value) => typeof value === "object" && value.text === "odd"));
         assert.ok(all.every((value) => typeof value !== "number" || Number.isFinite(value)));
@@ -47,7 +54,7 @@ for (const seed of seeds(1, 20)) {
       }
     };
     const property = fc.property(
-      fc.nat(words.length - 1),
+      fc.nat(builtinCommands.length - 1),
       fc.array(texts, { maxLength: 4 }),
       fc.nat(4),
       isKept,

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { readArguments } from "./read-arguments.ts";
-import { statementOf } from "./statement.ts";
-import { tokensOf } from "./tokens.ts";
-import { Zone } from "./zone.ts";
+import { classifyLine } from "./statement.ts";
+import { tokenize } from "./tokens.ts";
+import { ShellTimeZone } from "./zone.ts";
 
-const moment = { now: Date.parse("2030-01-31T12:00:00Z"), zone: new Zone("UTC") };
+const moment = { now: Date.parse("2030-01-31T12:00:00Z"), zone: new ShellTimeZone("UTC") };
 
 function read(line: string): Record<string, unknown> {
-  const statement = statementOf(line);
+  const statement = classifyLine(line);
   assert.ok(statement.kind === "word", line);
-  const { values, tags } = readArguments(statement.word, tokensOf(statement.rest), moment);
+  const { values, tags } = readArguments(statement.word, tokenize(statement.rest), moment);
   const texts = [...values].map(([name, value]) => [
     name,
     typeof value === "object" ? value.text : value,

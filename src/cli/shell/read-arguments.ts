@@ -14,27 +14,27 @@ import { isUtf8 } from "node:buffer";
 import { abbreviate, invalidField } from "../../base/invalid-argument.ts";
 import { editDistance, nearestName } from "../../base/nearest-name.ts";
 import { parseSize } from "../../server/config/units.ts";
-import { Arguments } from "./arguments.ts";
-import type { Value } from "./arguments.ts";
-import { suggestion, wrongUse } from "./failures.ts";
+import { ParsedArguments } from "./arguments.ts";
+import type { ArgumentValue } from "./arguments.ts";
+import { suggestionSuffix, usageError } from "./failures.ts";
 import type { ParameterName, ValueKind } from "./parameters.ts";
-import { tokenOf } from "./tokens.ts";
+import { tokenFromArgument } from "./tokens.ts";
 import type { Token } from "./tokens.ts";
-import { continuesTime, typedDuration, typedTime } from "./typed-time.ts";
-import { keywordsOf, parameterOf, placesOf, usageOf } from "./word-grammar.ts";
-import type { Place } from "./word-grammar.ts";
-import type { Word } from "./words.ts";
-import type { Zone } from "./zone.ts";
+import { continuesTime, parseUserDuration, parseUserTime } from "./typed-time.ts";
+import { keywordsOf, parameterOf, positionalsOf, usageOf } from "./word-grammar.ts";
+import type { PositionalParameter } from "./word-grammar.ts";
+import type { BuiltinCommand } from "./words.ts";
+import type { ShellTimeZone } from "./zone.ts";
 
-export interface Moment {
+export interface TimeContext {
   readonly now: number;
-  readonly zone: Zone;
+  readonly zone: ShellTimeZone;
 }
 
 interface NumberKind {
   readonly expected: string;
   readonly hasSeveralTokens?: true;
-  read(text: string, moment: Moment): number | undefined;
+  read(text: string, moment: TimeContext): number | undefined;
 }
 
 const numberKinds: Readonly<Record<Exclude<ValueKind, "text">, NumberKind>> = {
@@ -52,21 +52,21 @@ const numberKinds: Readonly<Record<Exclude<ValueKind, "text">, NumberKind>> = {
   duration: {
     expected: "a duration such as 90s, 2h, 1h30m or 3 days",
     hasSeveralTokens: true,
-    read: typedDuration,
+    read: parseUserDuration,
   },
   time: {
     expected: "a time such as 18:00, tomorrow 9:00, friday 6pm, 2030-01-31 9:00 or RFC 3339",
     hasSeveralTokens: true,
-    read: (text, moment) => typedTime(text, { ...moment, isAhead: true }),
+    read: (text, moment) => parseUserTime(text, { ...moment, isAhead: true }),
   },
   bound: {
     expected: "a time such as 9:00, yesterday, 2h ago, +2h, 2030-01-31 9:00 or RFC 3339",
     hasSeveralTokens: true,
-    read: (text, moment) => typedTime(text, { ...moment, isAhead: false }),
+    read: (text, moment) => parseUserTime(text, { ...moment, isAhead: false }),
   },
 };
 
-const rivals: readonly (readonly [ParameterName, ParameterName])[] = [
+const exclusivePairs: readonly (readonly [ParameterName, ParameterName])[] = [
   ["in", "at"],
   ["payload", "file"],
   ["group", "schedule"],
@@ -78,37 +78,41 @@ const tag = /^([\p{L}\p{N}_.:-]+)=/u;
 const flag = /^--([a-z][a-zA-Z-]*)(?:=(.*))?$/s;
 
 /** Parses the tokens. Throws INVALID_ARGUMENT if they are not valid for the command. */
-export function readArguments(word: Word, tokens: readonly Token[], moment: Moment): Arguments {
+export function readArguments(
+  word: BuiltinCommand,
+  tokens: readonly Token[],
+  moment: TimeContext,
+): ParsedArguments {
   const reader = new ArgumentReader(word, moment);
   reader.read(tokens);
   return reader.finish();
 }
 
 export class ArgumentReader {
-  readonly given = new Arguments();
-  readonly #word: Word;
-  readonly #moment: Moment;
+  readonly given = new ParsedArguments();
+  readonly #word: BuiltinCommand;
+  readonly #moment: TimeContext;
   readonly #keywords: readonly ParameterName[];
   /** The positional parameters that have no value yet. */
-  #places: readonly Place[];
+  #positionals: readonly PositionalParameter[];
   /** The remaining tokens in reverse order, so that pop() returns the next one. */
   #tokens: Token[] = [];
   /**
    * The tokens that filled optional positional parameters. Any of them may be a mistyped keyword.
    */
-  readonly #doubtful: string[] = [];
+  readonly #possibleTypos: string[] = [];
   /** The keyword at the end of the input whose value is missing, if any. */
   unfinished: ParameterName | undefined;
 
-  constructor(word: Word, moment: Moment) {
+  constructor(word: BuiltinCommand, moment: TimeContext) {
     this.#word = word;
     this.#moment = moment;
     this.#keywords = keywordsOf(word);
-    this.#places = placesOf(word);
+    this.#positionals = positionalsOf(word);
   }
 
-  get freePlaces(): readonly Place[] {
-    return this.#places;
+  get freePlaces(): readonly PositionalParameter[] {
+    return this.#positionals;
   }
 
   read(tokens: readonly Token[]): void {
@@ -117,25 +121,27 @@ export class ArgumentReader {
       const bare = token.isQuoted ? "" : token.text;
       const keyword = this.#keywords.find((each) => each.toLowerCase() === bare.toLowerCase());
       if (flag.test(bare)) this.#flag(bare);
-      else if (this.#places[0]?.isOptional === false) this.#place(token);
+      else if (this.#positionals[0]?.isOptional === false) this.#positional(token);
       else if (keyword !== undefined) this.#clause(keyword);
       else if (this.#word.hasTags && tag.test(bare)) this.#tag(token);
-      else this.#place(token);
+      else this.#positional(token);
     }
   }
 
-  finish(): Arguments {
+  finish(): ParsedArguments {
     const { given, unfinished } = this;
     if (unfinished !== undefined) {
-      throw wrongUse(`${unfinished} needs a value: ${unfinished} ${parameterOf(unfinished).form}`);
+      throw usageError(
+        `${unfinished} needs a value: ${unfinished} ${parameterOf(unfinished).form}`,
+      );
     }
-    const missing = this.#places.find(({ isOptional }) => !isOptional);
+    const missing = this.#positionals.find(({ isOptional }) => !isOptional);
     if (missing !== undefined) {
       const { form } = parameterOf(missing.name);
-      throw wrongUse(`${form} is missing: ${usageOf(this.#word)}, as in: ${this.#word.example}`);
+      throw usageError(`${form} is missing: ${usageOf(this.#word)}, as in: ${this.#word.example}`);
     }
-    const both = rivals.find((pair) => pair.every((name) => given.has(name)));
-    if (both !== undefined) throw wrongUse(`Specify either ${both.join(" or ")}, not both`);
+    const both = exclusivePairs.find((pair) => pair.every((name) => given.has(name)));
+    if (both !== undefined) throw usageError(`Specify either ${both.join(" or ")}, not both`);
     return given;
   }
 
@@ -146,11 +152,12 @@ export class ArgumentReader {
     if (keyword === undefined) {
       const meant = nearestName(name, known);
       // The flag's value is omitted because it may be a password.
-      throw wrongUse(`Unknown flag --${name}${suggestion(meant && `--${meant}`)}`);
+      throw usageError(`Unknown flag --${name}${suggestionSuffix(meant && `--${meant}`)}`);
     }
     if (value !== undefined) {
-      if (parameterOf(keyword).form === undefined) throw wrongUse(`Flag --${name} takes no value`);
-      this.#tokens.push(tokenOf(value));
+      if (parameterOf(keyword).form === undefined)
+        throw usageError(`Flag --${name} takes no value`);
+      this.#tokens.push(tokenFromArgument(value));
     }
     this.#clause(keyword);
   }
@@ -165,33 +172,37 @@ export class ArgumentReader {
   #tag(token: Token): void {
     const text = textOf("tag", token);
     const name = text.slice(0, text.indexOf("="));
-    if (this.given.tags.has(name)) throw wrongUse(`The tag ${name} is given twice`);
+    if (this.given.tags.has(name)) throw usageError(`The tag ${name} is given twice`);
     this.given.tags.set(name, text.slice(name.length + 1));
   }
 
-  #place(token: Token): void {
-    const at = this.#places.findIndex((place, index) => {
-      return !isPassed(place, token, this.#places[index + 1]);
+  #positional(token: Token): void {
+    const at = this.#positionals.findIndex((place, index) => {
+      return !isSkipped(place, token, this.#positionals[index + 1]);
     });
-    const place = this.#places[at];
+    const place = this.#positionals[at];
     if (place === undefined) throw this.#surplus(token);
-    if (place.isOptional && !token.isQuoted) this.#doubtful.push(token.text);
-    this.#places = this.#places.slice(at + 1);
+    if (place.isOptional && !token.isQuoted) this.#possibleTypos.push(token.text);
+    this.#positionals = this.#positionals.slice(at + 1);
     this.#set(place.name, this.#valueOf(place.name, token));
   }
 
-  #set(name: ParameterName, value: Value): void {
-    if (this.given.has(name)) throw wrongUse(`${name} is given twice`);
+  #set(name: ParameterName, value: ArgumentValue): void {
+    if (this.given.has(name)) throw usageError(`${name} is given twice`);
     this.given.values.set(name, value);
-    this.#places = this.#places.filter((place) => place.name !== name);
+    this.#positionals = this.#positionals.filter((place) => place.name !== name);
   }
 
-  #valueOf(name: ParameterName, token: Token): Value {
+  #valueOf(name: ParameterName, token: Token): ArgumentValue {
     if (name === "payload") return token;
     const { kind = "text", choices } = parameterOf(name);
     let text = textOf(name, token);
     if (choices !== undefined && !choices.includes(text)) {
-      throw invalidField(name, text, choices.join(" or ") + suggestion(nearestName(text, choices)));
+      throw invalidField(
+        name,
+        text,
+        choices.join(" or ") + suggestionSuffix(nearestName(text, choices)),
+      );
     }
     if (kind === "text") {
       // Reject an empty value, so that an unset variable in a script cannot widen a filter.
@@ -213,22 +224,26 @@ export class ArgumentReader {
   }
 
   #surplus({ text }: Token): Error {
-    const hints = [text, ...this.#doubtful.toReversed()].flatMap((typed) => {
+    const hints = [text, ...this.#possibleTypos.toReversed()].flatMap((typed) => {
       // Match short words more strictly, because most are within two edits of "in" or "at".
       const known = this.#keywords.filter((each) => typed.length > 3 || isNear(each, typed));
       const meant = nearestName(typed, known);
       return meant === undefined ? [] : [typed === text ? meant : `${meant} instead of ${typed}`];
     });
     const { name, example } = this.#word;
-    const hint = suggestion(hints[0]) || `: see help ${name}, or this example: ${example}`;
-    return wrongUse(`Unexpected ${abbreviate(text)} after ${name}${hint}`);
+    const hint = suggestionSuffix(hints[0]) || `: see help ${name}, or this example: ${example}`;
+    return usageError(`Unexpected ${abbreviate(text)} after ${name}${hint}`);
   }
 }
 
 /**
  * Returns true if an optional positional parameter is skipped because the token fits the next one.
  */
-function isPassed({ name, isOptional }: Place, token: Token, next: Place | undefined): boolean {
+function isSkipped(
+  { name, isOptional }: PositionalParameter,
+  token: Token,
+  next: PositionalParameter | undefined,
+): boolean {
   if (!isOptional || next === undefined) return false;
   if (next.name === "payload") return !token.isQuoted && /^[{[]/.test(token.text);
   if (parameterOf(name).choices === undefined) return false;
@@ -259,6 +274,6 @@ function limitOf(text: string, amount: number | undefined): number | undefined {
 
 function rateOf(text: string): number | undefined {
   const [, amount, per = "s"] = /^(\d{1,12}(?:\.\d{1,6})?)(?:\/(\w+))?$/.exec(text) ?? [];
-  const ms = typedDuration(/^\d/.test(per) ? per : `1${per}`) ?? 0;
+  const ms = parseUserDuration(/^\d/.test(per) ? per : `1${per}`) ?? 0;
   return Number(amount) > 0 && ms > 0 ? (Number(amount) * 1000) / ms : undefined;
 }

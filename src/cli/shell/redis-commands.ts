@@ -9,29 +9,30 @@
 import { isUtf8 } from "node:buffer";
 import { databasePath } from "../../models/namespaces/databases.ts";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
-import { NoConnection } from "../no-connection.ts";
-import { Refusal, wrongUse } from "./failures.ts";
+import { ConnectionError } from "../no-connection.ts";
+import { ServerError, usageError } from "./failures.ts";
 import { apiPath } from "./http-link.ts";
 import type { Login } from "../http-target.ts";
-import { pushLine, replyLines } from "./reply-lines.ts";
-import { findResp } from "./resp-address.ts";
+import { formatPushMessage, formatReplyLines } from "./reply-lines.ts";
+import { findRespAddress } from "./resp-address.ts";
 import { RespConnection } from "./resp-connection.ts";
-import type { Run } from "./session.ts";
+import type { CommandContext } from "./session.ts";
 import type { Token } from "./tokens.ts";
-import { reconnecting, untilInterrupted } from "./waiting.ts";
+import { withReconnect, untilInterrupted } from "./waiting.ts";
 
 /**
  * The commands that stream messages. The patterns in this file match the first two words in lower
  * case.
  */
-const follows = /^(?:[ps]?subscribe|monitor|event\.subscribe|series\.stream) /;
+const streamingCommands = /^(?:[ps]?subscribe|monitor|event\.subscribe|series\.stream) /;
 /**
  * The commands that create session state or cursors. They work over HTTP, but the state would be
  * lost immediately.
  */
-const keeps = /^(?:session\.\w+|client setname|bucket\.(?:query|aggregate|update|delete))\b/;
+const statefulCommands =
+  /^(?:session\.\w+|client setname|bucket\.(?:query|aggregate|update|delete))\b/;
 
-const dangers: readonly (readonly [RegExp, string])[] = [
+const destructiveCommands: readonly (readonly [RegExp, string])[] = [
   [/^flushall /, "FLUSHALL deletes the keys of all namespaces."],
   [/^flushdb /, "FLUSHDB deletes all keys of this namespace."],
   [/^namespace remove$/, "NAMESPACE REMOVE ends all use of the namespace and those below it."],
@@ -51,14 +52,14 @@ export class RedisCommands {
     return this.#transaction;
   }
 
-  async run(run: Run, tokens: readonly Token[]): Promise<void> {
+  async run(run: CommandContext, tokens: readonly Token[]): Promise<void> {
     const texts = tokens.map(({ text }) => text);
     const [name = "", second = ""] = texts.map((text) => text.toLowerCase());
     const head = `${name} ${second}`;
     const words = tokens.map(({ bytes }) => bytes);
     this.#checkUse(head, texts);
-    if (follows.test(head)) return untilInterrupted(run, follow(run, words));
-    const danger = dangers.find(([names]) => names.test(head));
+    if (streamingCommands.test(head)) return untilInterrupted(run, follow(run, words));
+    const danger = destructiveCommands.find(([names]) => names.test(head));
     if (danger !== undefined) await run.confirm(danger[1]);
     let reply: JsonReply;
     if (name === "auth") reply = await this.logIn(run, loginIn(texts));
@@ -66,11 +67,11 @@ export class RedisCommands {
     else reply = await this.#send(run, words, head);
     if (head === "namespace use") run.session.namespace = texts[2];
     if (name === "select") await followSelect(run, Number(second));
-    await run.screen.print(replyLines(reply, run.format));
+    await run.screen.print(formatReplyLines(reply, run.format));
   }
 
   /** Switches all later requests to `login`, if the server accepts it. */
-  async logIn(run: Run, login: Login): Promise<string> {
+  async logIn(run: CommandContext, login: Login): Promise<string> {
     const { link } = run.session;
     const before = link.login;
     link.login = login;
@@ -78,7 +79,7 @@ export class RedisCommands {
       await run.ask({ ...commandRequest(["PING"]), query: { namespace: undefined } });
     } catch (error) {
       // A user who may not run PING has still given the right password.
-      if (!(error instanceof Refusal && error.status === 403)) {
+      if (!(error instanceof ServerError && error.status === 403)) {
         link.login = before;
         throw error;
       }
@@ -98,28 +99,28 @@ export class RedisCommands {
   /** Rejects commands that would make the RESP session inconsistent with the HTTP requests. */
   #checkUse(head: string, texts: readonly string[]): void {
     if (head === "client reply")
-      throw wrongUse("The shell needs every reply: leave CLIENT REPLY on");
+      throw usageError("The shell needs every reply: leave CLIENT REPLY on");
     if (head.startsWith("hello ") && (texts.length > 2 || (texts[1] ?? "3") !== "3")) {
-      throw wrongUse("The shell speaks RESP3, and logs in with: AUTH user password");
+      throw usageError("The shell speaks RESP3, and logs in with: AUTH user password");
     }
     const isOfSession = /^(?:auth|select) /.test(head) || head === "namespace use";
     if (isOfSession && this.#transaction !== undefined) {
-      throw wrongUse(`End the ${this.#transaction} before you change the user or the namespace`);
+      throw usageError(`End the ${this.#transaction} before you change the user or the namespace`);
     }
   }
 
-  #reset({ session }: Run): string {
+  #reset({ session }: CommandContext): string {
     this.close();
     session.namespace = session.options.namespace;
     return "RESET";
   }
 
-  async #send(run: Run, words: readonly Buffer[], head: string): Promise<JsonReply> {
+  async #send(run: CommandContext, words: readonly Buffer[], head: string): Promise<JsonReply> {
     if (this.#connection?.isOpen === false) {
       const lost = this.#drop();
-      if (lost !== undefined) throw new NoConnection(`${lost}, so this command was not run`);
+      if (lost !== undefined) throw new ConnectionError(`${lost}, so this command was not run`);
     }
-    if (this.#connection === undefined && keeps.test(head)) {
+    if (this.#connection === undefined && statefulCommands.test(head)) {
       this.#connection = await connect(run).catch((error: unknown) => {
         // If the RESP port is unreachable, fall back to HTTP, which still returns the query's first
         // batch.
@@ -129,28 +130,33 @@ export class RedisCommands {
     }
     if (this.#connection === undefined) {
       try {
-        return await askOverHttp(run, words);
+        return await runRedisOverHttp(run, words);
       } catch (error) {
-        if (!(error instanceof Refusal && / needs a connection: /.test(error.message))) throw error;
+        if (!(error instanceof ServerError && / needs a connection: /.test(error.message)))
+          throw error;
       }
       this.#connection = await connect(run);
     }
-    return this.#converse(run, this.#connection, { words, name: head.slice(0, head.indexOf(" ")) });
+    return this.#sendOverResp(run, this.#connection, {
+      words,
+      name: head.slice(0, head.indexOf(" ")),
+    });
   }
 
-  async #converse(
-    run: Run,
+  async #sendOverResp(
+    run: CommandContext,
     connection: RespConnection,
     { words, name }: { readonly words: readonly Buffer[]; readonly name: string },
   ): Promise<JsonReply> {
-    const tell = (push: JsonReply): Promise<void> => run.screen.print([pushLine(push, run.format)]);
+    const tell = (push: JsonReply): Promise<void> =>
+      run.screen.print([formatPushMessage(push, run.format)]);
     try {
       const reply = await connection.ask(words, run.signal, tell);
-      this.#note(name, true);
+      this.#trackState(name, true);
       return reply;
     } catch (error) {
-      if (error instanceof Refusal) {
-        this.#note(name, false);
+      if (error instanceof ServerError) {
+        this.#trackState(name, false);
       } else {
         const lost = this.#drop();
         const isEnd = name === "commit" || name === "exec";
@@ -165,7 +171,7 @@ export class RedisCommands {
    * Tracks the connection's transaction and WATCH state. COMMIT and EXEC end a transaction even if
    * they fail.
    */
-  #note(name: string, isOk: boolean): void {
+  #trackState(name: string, isOk: boolean): void {
     const open = this.#transaction;
     const ends = open === "MULTI" ? ["exec", "discard"] : ["commit", "rollback"];
     if (open !== undefined && ends.includes(name)) {
@@ -186,8 +192,8 @@ export class RedisCommands {
   }
 }
 
-export async function askOverHttp(
-  run: Run,
+export async function runRedisOverHttp(
+  run: CommandContext,
   words: readonly (Buffer | string)[],
 ): Promise<JsonReply> {
   return (await run.ask<{ reply: JsonReply }>(commandRequest(words))).reply;
@@ -201,23 +207,23 @@ function commandRequest(words: readonly (Buffer | string)[]) {
   return { method: "POST", path: apiPath`command`, body: { command } } as const;
 }
 
-async function connect(run: Run): Promise<RespConnection> {
+async function connect(run: CommandContext): Promise<RespConnection> {
   const { link, namespace } = run.session;
   return RespConnection.open(
-    { ...(await findResp(run)), login: link.login, namespace },
+    { ...(await findRespAddress(run)), login: link.login, namespace },
     run.signal,
   );
 }
 
-function follow(run: Run, words: readonly Buffer[]): Promise<void> {
-  return reconnecting(run, async (begun) => {
+function follow(run: CommandContext, words: readonly Buffer[]): Promise<void> {
+  return withReconnect(run, async (begun) => {
     const connection = await connect(run);
     try {
       connection.send(words);
       let push = await connection.next(run.signal);
       begun();
       for (; ; push = await connection.next(run.signal)) {
-        await run.screen.print([pushLine(push, run.format)]);
+        await run.screen.print([formatPushMessage(push, run.format)]);
         if (Array.isArray(push) && /^(?:event|series)\.ended$/.test(String(push[0]))) return;
       }
     } finally {
@@ -227,17 +233,17 @@ function follow(run: Run, words: readonly Buffer[]): Promise<void> {
 }
 
 function loginIn([, first, second, ...more]: readonly string[]): Login {
-  if (first === undefined || more.length > 0) throw wrongUse("Usage: AUTH [user] password");
+  if (first === undefined || more.length > 0) throw usageError("Usage: AUTH [user] password");
   return second === undefined
     ? { user: "default", password: first }
     : { user: first, password: second };
 }
 
 /** Requests over HTTP have no session, so each must name the selected database. */
-async function followSelect(run: Run, database: number): Promise<void> {
+async function followSelect(run: CommandContext, database: number): Promise<void> {
   const { namespace } = run.session;
   if (namespace === undefined && database === 0) return;
   const words = ["NAMESPACE", "CURRENT"].map((word) => Buffer.from(word));
-  const current = namespace ?? String(await askOverHttp(run, words));
+  const current = namespace ?? String(await runRedisOverHttp(run, words));
   run.session.namespace = databasePath(current, database);
 }

@@ -5,37 +5,37 @@
 import { isUtf8 } from "node:buffer";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
 import { csvCell } from "./csv-cell.ts";
-import { bytesText, safeJson, safeLine, tabCell, withoutFormula } from "./safe-text.ts";
-import type { Format } from "./formats.ts";
-import { widthOf } from "./text-width.ts";
+import { escapeBytes, safeJson, safeLine, tsvCell, escapeFormula } from "./safe-text.ts";
+import type { OutputFormat } from "./formats.ts";
+import { displayWidth } from "./text-width.ts";
 
 type ReplyMap = Readonly<Record<string, JsonReply>>;
 
-export function replyLines(reply: JsonReply, format: Format): string[] {
+export function formatReplyLines(reply: JsonReply, format: OutputFormat): string[] {
   if (format === "json") return [safeJson(reply)];
   if (typeof reply === "string" && reply.includes("\n") && format !== "csv") {
     // Print multi-line text, such as the reply to INFO, line by line.
     const lines = reply.replace(/\r?\n$/, "").split(/\r?\n/);
-    return lines.map(format === "raw" ? tabCell : safeLine);
+    return lines.map(format === "raw" ? tsvCell : safeLine);
   }
   if (format === "table") return shownLines(reply);
   return rowsOf(reply).map((row) => rowLine(row, format));
 }
 
 /** Formats a subscription message as a single line. */
-export function pushLine(push: JsonReply, format: Format): string {
+export function formatPushMessage(push: JsonReply, format: OutputFormat): string {
   return format === "json" ? safeJson(push) : rowLine(Array.isArray(push) ? push : [push], format);
 }
 
-function rowLine(row: readonly JsonReply[], format: Format): string {
+function rowLine(row: readonly JsonReply[], format: OutputFormat): string {
   const cells = row.map((value) => {
     const bytes = bytesIn(value);
-    if (bytes !== undefined) return format === "csv" ? csvCell(bytes) : withoutFormula(bytes);
+    if (bytes !== undefined) return format === "csv" ? csvCell(bytes) : escapeFormula(bytes);
     if (typeof value !== "string" && (typeof value !== "object" || value === null)) {
       return String(value ?? "");
     }
     const text = typeof value === "string" ? value : safeJson(value);
-    return format === "table" ? safeLine(text) : format === "csv" ? csvCell(text) : tabCell(text);
+    return format === "table" ? safeLine(text) : format === "csv" ? csvCell(text) : tsvCell(text);
   });
   return cells.join(format === "table" ? "  " : format === "csv" ? "," : "\t");
 }
@@ -66,10 +66,10 @@ function shownLines(reply: JsonReply): string[] {
 const LABEL_WIDTH_MAX = 40;
 
 function labelled(items: readonly (readonly [string, JsonReply])[], gap: string): string[] {
-  const widest = items.reduce((most, [label]) => Math.max(most, widthOf(label)), 0);
+  const widest = items.reduce((most, [label]) => Math.max(most, displayWidth(label)), 0);
   const width = Math.min(widest, LABEL_WIDTH_MAX);
   return items.flatMap(([label, item]) => {
-    const head = label + " ".repeat(Math.max(0, width - widthOf(label)));
+    const head = label + " ".repeat(Math.max(0, width - displayWidth(label)));
     return shownLines(item).map((line, at) => (at === 0 ? head : " ".repeat(width)) + gap + line);
   });
 }
@@ -91,5 +91,5 @@ function bytesIn(reply: JsonReply): string | undefined {
   const { base64, ...others } = reply;
   if (typeof base64 !== "string" || Object.keys(others).length > 0) return undefined;
   const bytes = Buffer.from(base64, "base64");
-  return isUtf8(bytes) || bytes.toString("base64") !== base64 ? undefined : bytesText(bytes);
+  return isUtf8(bytes) || bytes.toString("base64") !== base64 ? undefined : escapeBytes(bytes);
 }

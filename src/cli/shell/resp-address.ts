@@ -2,11 +2,11 @@
  * Finds the server's RESP address. Only the default port is ever assumed, because a wrong guess
  * could send the password and the transaction to another database.
  */
-import { shownTarget, targetUrl } from "../http-target.ts";
-import { Refusal, wrongUse } from "./failures.ts";
+import { urlWithoutCredentials, parseServerUrl } from "../http-target.ts";
+import { ServerError, usageError } from "./failures.ts";
 import { apiPath } from "./http-link.ts";
 import type { RespAddress } from "./resp-connection.ts";
-import type { Run } from "./session.ts";
+import type { CommandContext } from "./session.ts";
 
 const HTTP_PORT = 8080;
 const RESP_PORT = 5484;
@@ -15,44 +15,47 @@ const RESP_PORT = 5484;
  * The server's "host:port" listen addresses. An address is null or absent if its protocol is
  * disabled.
  */
-export interface OwnAddresses {
+export interface ServerListenAddresses {
   readonly http?: string | null;
   readonly resp?: string | null;
 }
 
-export async function findResp(run: Run): Promise<RespAddress> {
+export async function findRespAddress(run: CommandContext): Promise<RespAddress> {
   const { options, link } = run.session;
-  if (options.resp !== undefined) return givenResp(options.resp, link.url);
+  if (options.resp !== undefined) return parseRespFlag(options.resp, link.url);
   try {
-    const { addresses } = await run.get<{ addresses: OwnAddresses }>(apiPath`server`);
-    return respBeside(link.url, addresses);
+    const { addresses } = await run.get<{ addresses: ServerListenAddresses }>(apiPath`server`);
+    return inferRespAddress(link.url, addresses);
   } catch (error) {
     // The user may lack permission to read the server's addresses.
-    if (error instanceof Refusal) return respBeside(link.url, undefined);
+    if (error instanceof ServerError) return inferRespAddress(link.url, undefined);
     throw error;
   }
 }
 
 /** Parses the value of --resp: host:port, redis://host:port or rediss://host:port. */
-export function givenResp(text: string, http: URL): RespAddress {
+export function parseRespFlag(text: string, http: URL): RespAddress {
   const hasScheme = text.includes("://");
-  const url = targetUrl(hasScheme ? text : `redis://${text}`);
+  const url = parseServerUrl(hasScheme ? text : `redis://${text}`);
   if (!/^rediss?:$/.test(url.protocol) || url.hostname === "") {
-    throw wrongUse(`Invalid --resp ${shownTarget(text)}: expected host:port or rediss://host:port`);
+    throw usageError(
+      `Invalid --resp ${urlWithoutCredentials(text)}: expected host:port or rediss://host:port`,
+    );
   }
   const isTls = hasScheme ? url.protocol === "rediss:" : http.protocol === "https:";
   return { host: hostOf(url), port: Number(url.port || RESP_PORT), isTls };
 }
 
-export function respBeside(http: URL, own: OwnAddresses | undefined): RespAddress {
+export function inferRespAddress(http: URL, own: ServerListenAddresses | undefined): RespAddress {
   const isTls = http.protocol === "https:";
   const port = Number(http.port || (isTls ? 443 : 80));
   const needs = "This command needs the Redis protocol";
-  if (own !== undefined && !own.resp) throw wrongUse(`${needs}, which the server has switched off`);
+  if (own !== undefined && !own.resp)
+    throw usageError(`${needs}, which the server has switched off`);
   // Behind a proxy, tunnel or container port mapping, the ports that the server reports are not
   // usable.
   if (port !== (own === undefined ? HTTP_PORT : portOf(own.http))) {
-    throw wrongUse(`${needs}: start the shell with --resp HOST:PORT`);
+    throw usageError(`${needs}: start the shell with --resp HOST:PORT`);
   }
   return { host: hostOf(http), port: own === undefined ? RESP_PORT : portOf(own.resp), isTls };
 }

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { test } from "node:test";
-import { NoConnection } from "../no-connection.ts";
+import { ConnectionError } from "../no-connection.ts";
 import { RespConnection } from "./resp-connection.ts";
 
 test("RespConnection distinguishes pushes from replies, and closes on abort", async (t) => {
@@ -35,5 +35,5 @@ test("RespConnection distinguishes pushes from replies, and closes on abort", as
   assert.deepEqual(pushes, [["note"]]);
   await assert.rejects(connection.ask(["B"], stop.signal), { message: "ERR no" });
   await assert.rejects(connection.ask(["C"], stop.signal), { message: "Stopped" });
-  await assert.rejects(connection.ask(["D"], new AbortController().signal), NoConnection);
+  await assert.rejects(connection.ask(["D"], new AbortController().signal), ConnectionError);
 });

@@ -5,9 +5,9 @@
 import { jsonReply } from "../../protocols/resp/json-reply.ts";
 import type { JsonReply } from "../../protocols/resp/json-reply.ts";
 import type { Login } from "../http-target.ts";
-import { CONNECT_MS_MAX, NoConnection } from "../no-connection.ts";
+import { CONNECT_MS_MAX, ConnectionError } from "../no-connection.ts";
 import { RespLink } from "../transfer/resp-link.ts";
-import { Refusal, wrongUse } from "./failures.ts";
+import { ServerError, usageError } from "./failures.ts";
 
 export interface RespAddress {
   readonly host: string;
@@ -15,7 +15,7 @@ export interface RespAddress {
   readonly isTls: boolean;
 }
 
-export interface RespStart extends RespAddress {
+export interface RespConnectOptions extends RespAddress {
   readonly login: Login | undefined;
   readonly namespace: string | undefined;
 }
@@ -24,7 +24,7 @@ const ERROR = 0x2d;
 const PUSH = 0x3e;
 
 /** The session attributes that make documents use JSON, as over HTTP, instead of BSON. */
-const asOverHttp = [
+const jsonSessionAttributes = [
   ["reply_type", "json"],
   ["input_type", "json"],
   ["object_id_format", "hex"],
@@ -38,14 +38,14 @@ export class RespConnection {
   }
 
   /**
-   * Connects, logs in and selects the namespace. Throws NoConnection, Refusal or the signal's abort
-   * reason.
+   * Connects, logs in and selects the namespace. Throws ConnectionError, Refusal or the signal's
+   * abort reason.
    */
-  static async open(start: RespStart, signal: AbortSignal): Promise<RespConnection> {
+  static async open(start: RespConnectOptions, signal: AbortSignal): Promise<RespConnection> {
     const { host, port, login, namespace } = start;
     const link = await RespLink.open(start, { isRaw: true, signal }).catch((error: unknown) => {
-      if (!(error instanceof NoConnection)) throw error;
-      throw new NoConnection(`${error.message}; say where it is with --resp`);
+      if (!(error instanceof ConnectionError)) throw error;
+      throw new ConnectionError(`${error.message}; say where it is with --resp`);
     });
     const connection = new RespConnection(link);
     const timer = setTimeout(() => link.close("no answer"), CONNECT_MS_MAX);
@@ -53,17 +53,17 @@ export class RespConnection {
       const auth = login === undefined ? [] : ["AUTH", login.user, login.password];
       await connection.ask(["HELLO", "3", ...auth, "SETNAME", "shell"], signal);
       if (namespace !== undefined) await connection.ask(["NAMESPACE", "USE", namespace], signal);
-      for (const attribute of asOverHttp) {
+      for (const attribute of jsonSessionAttributes) {
         await connection.ask(["SESSION.ATTRIBUTE", "SET", ...attribute], signal).catch((error) => {
           // A user who may not set session attributes can still run other commands.
-          if (!(error instanceof Refusal)) throw error;
+          if (!(error instanceof ServerError)) throw error;
         });
       }
       return connection;
     } catch (error) {
       connection.close();
-      const needsTls = error instanceof Refusal && error.message.includes("accepts TLS only");
-      throw needsTls ? wrongUse(`${host}:${port} accepts TLS only: use an https:// URL`) : error;
+      const needsTls = error instanceof ServerError && error.message.includes("accepts TLS only");
+      throw needsTls ? usageError(`${host}:${port} accepts TLS only: use an https:// URL`) : error;
     } finally {
       clearTimeout(timer);
     }
@@ -75,7 +75,7 @@ export class RespConnection {
 
   /**
    * Sends a command and returns its reply. Earlier push messages go to `onPush`. An error reply is
-   * thrown as a Refusal.
+   * thrown as a ServerError.
    */
   async ask(
     command: readonly (Buffer | string)[],
@@ -121,6 +121,6 @@ export class RespConnection {
 }
 
 function replyOf(frame: Buffer): JsonReply {
-  if (frame[0] === ERROR) throw new Refusal(frame.toString("utf8", 1, frame.length - 2));
+  if (frame[0] === ERROR) throw new ServerError(frame.toString("utf8", 1, frame.length - 2));
   return jsonReply(frame);
 }

@@ -7,10 +7,10 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { rounds, seeds } from "../../../test/support/torture.ts";
 import { csvCell } from "./csv-cell.ts";
-import { formats } from "./formats.ts";
-import { pushLine, replyLines } from "./reply-lines.ts";
-import { safeJson, safeLine, tabCell } from "./safe-text.ts";
-import { cutTo, widthOf } from "./text-width.ts";
+import { outputFormats } from "./formats.ts";
+import { formatPushMessage, formatReplyLines } from "./reply-lines.ts";
+import { safeJson, safeLine, tsvCell } from "./safe-text.ts";
+import { truncateToWidth, displayWidth } from "./text-width.ts";
 
 const signs = [..."\x1b\x07\x9b\x7f\r\n\t\u202e\u2028=+-@＝\"', \\a1日😀", "\ud800"];
 const texts = fc.string({ unit: fc.constantFrom(...signs), maxLength: 6 });
@@ -20,20 +20,22 @@ const formula = /^[\s"]*[=+@＝]|^[\s"]*-(?!\d+$)/;
 for (const seed of seeds(1, 20)) {
   test(`text is escaped in every format, seed ${seed}`, () => {
     const isHarmless = (text: string, other: string): void => {
-      for (const line of [safeLine(text), tabCell(text), safeJson(text)])
+      for (const line of [safeLine(text), tsvCell(text), safeJson(text)])
         assert.doesNotMatch(line, harmful);
       assert.deepEqual(JSON.parse(safeJson({ [text]: [other] })), { [text]: [other] });
-      for (const cell of [tabCell(text), csvCell(text)]) assert.doesNotMatch(cell, formula);
-      for (const format of formats) {
+      for (const cell of [tsvCell(text), csvCell(text)]) assert.doesNotMatch(cell, formula);
+      for (const format of outputFormats) {
         const reply = [text, { [text]: other }];
-        const lines = [text, reply, { [text]: other }].flatMap((each) => replyLines(each, format));
-        for (const line of [...lines, pushLine(reply, format)]) {
+        const lines = [text, reply, { [text]: other }].flatMap((each) =>
+          formatReplyLines(each, format),
+        );
+        for (const line of [...lines, formatPushMessage(reply, format)]) {
           assert.doesNotMatch(line.replaceAll(/[\t\n]/g, ""), harmful);
           if (format === "raw")
             for (const cell of line.split("\t")) assert.doesNotMatch(cell, formula);
         }
       }
-      assert.ok(widthOf(cutTo(safeLine(text), 3)) <= 3);
+      assert.ok(displayWidth(truncateToWidth(safeLine(text), 3)) <= 3);
     };
     fc.assert(fc.property(texts, texts, isHarmless), { seed, numRuns: rounds(1000, 50_000) });
   });

@@ -33,16 +33,16 @@ export function safeJson(value: unknown): string {
  * Escapes a cell of tab-separated output. Backslashes are doubled, so that the escaping is
  * reversible.
  */
-export function tabCell(text: string): string {
-  return withoutFormula(safeLine(text.replaceAll("\\", "\\\\")));
+export function tsvCell(text: string): string {
+  return escapeFormula(safeLine(text.replaceAll("\\", "\\\\")));
 }
 
-export function withoutFormula(text: string): string {
+export function escapeFormula(text: string): string {
   return formula.test(text) && !negativeNumber.test(text) ? `'${text}` : text;
 }
 
 /** Formats binary data with the escapes that the shell accepts inside double quotes. */
-export function bytesText(bytes: Buffer): string {
+export function escapeBytes(bytes: Buffer): string {
   return bytes.toString("latin1").replace(/[^ -[\]-~]/g, escapeOf);
 }
 

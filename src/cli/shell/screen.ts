@@ -3,28 +3,28 @@
  * notes and errors to standard error. Colours, paging and questions are used only on a terminal.
  */
 import { once } from "node:events";
-import { ReadEnough } from "./failures.ts";
+import { OutputClosed } from "./failures.ts";
 import type { Keyboard } from "./keyboard.ts";
-import type { Display, Machine } from "./machine.ts";
+import type { TerminalOutput, ShellProcess } from "./machine.ts";
 import { safeLine, safeText } from "./safe-text.ts";
-import { cutTo, widthOf } from "./text-width.ts";
+import { truncateToWidth, displayWidth } from "./text-width.ts";
 
 const styles = { bold: 1, dim: 2, red: 31 } as const;
-export type Style = keyof typeof styles;
+export type TextStyle = keyof typeof styles;
 
 const eraseLine = "\r\x1b[K";
 const more = "-- more: space for a page, Enter for a line, a for all, q to stop --";
 
 export class Screen {
-  readonly #machine: Machine;
+  readonly #machine: ShellProcess;
   readonly #keyboard: Keyboard;
   #signal = new AbortController().signal;
   /** The number of rows that can be written before the pager pauses. */
   #rowsLeft = Infinity;
   #hasProgress = false;
-  #isWhole = false;
+  #isFullScreen = false;
 
-  constructor(machine: Machine, keyboard: Keyboard) {
+  constructor(machine: ShellProcess, keyboard: Keyboard) {
     this.#machine = machine;
     this.#keyboard = keyboard;
   }
@@ -52,8 +52,8 @@ export class Screen {
 
   end(): void {
     this.progress(undefined);
-    if (this.#isWhole) this.#machine.stdout.write("\x1b[?25h\x1b[?1049l");
-    this.#isWhole = false;
+    if (this.#isFullScreen) this.#machine.stdout.write("\x1b[?25h\x1b[?1049l");
+    this.#isFullScreen = false;
   }
 
   /** Disables paging for the current command, for output that streams indefinitely. */
@@ -62,16 +62,16 @@ export class Screen {
   }
 
   /**
-   * Prints lines, waiting for the pager and for backpressure. Throws ReadEnough or the signal's
+   * Prints lines, waiting for the pager and for backpressure. Throws OutputClosed or the signal's
    * abort reason.
    */
-  async print(lines: readonly string[], style?: Style): Promise<void> {
+  async print(lines: readonly string[], style?: TextStyle): Promise<void> {
     const { stdout } = this.#machine;
     this.progress(undefined);
     let text = "";
     for (const line of lines.flatMap((each) => safeText(each).split("\n"))) {
       if (this.#rowsLeft !== Infinity) {
-        const rows = Math.max(1, Math.ceil(widthOf(line) / this.columns));
+        const rows = Math.max(1, Math.ceil(displayWidth(line) / this.columns));
         if (this.#rowsLeft < Math.min(rows, this.rows - 1)) {
           await this.#write(text);
           text = "";
@@ -85,7 +85,7 @@ export class Screen {
   }
 
   /** Writes a message that is not part of the result to standard error. */
-  note(text: string, style: Style = "dim"): void {
+  note(text: string, style: TextStyle = "dim"): void {
     const { stderr } = this.#machine;
     this.progress(undefined);
     stderr.write(`${this.#styled(stderr, safeText(text), style)}\n`);
@@ -102,17 +102,17 @@ export class Screen {
     if (stdout.isTTY !== true || stderr.isTTY !== true) return;
     if (text === undefined && !this.#hasProgress) return;
     this.#hasProgress = text !== undefined;
-    stderr.write(eraseLine + cutTo(safeLine(text ?? ""), this.columns - 1));
+    stderr.write(eraseLine + truncateToWidth(safeLine(text ?? ""), this.columns - 1));
   }
 
   /** Redraws the terminal's alternate screen, which stays active until the command ends. */
-  paint(lines: readonly (readonly [text: string, style?: Style])[]): void {
+  paint(lines: readonly (readonly [text: string, style?: TextStyle])[]): void {
     const { stdout } = this.#machine;
     const shown = lines.slice(0, this.rows).map(([text, style]) => {
-      return `\x1b[K${this.#styled(stdout, cutTo(safeLine(text), this.columns - 1), style)}`;
+      return `\x1b[K${this.#styled(stdout, truncateToWidth(safeLine(text), this.columns - 1), style)}`;
     });
-    const enter = this.#isWhole ? "" : "\x1b[?1049h\x1b[?25l";
-    this.#isWhole = true;
+    const enter = this.#isFullScreen ? "" : "\x1b[?1049h\x1b[?25l";
+    this.#isFullScreen = true;
     stdout.write(`${enter}\x1b[H${shown.join("\n")}\x1b[J`);
   }
 
@@ -131,10 +131,10 @@ export class Screen {
 
   async #askForMore(rows: number): Promise<void> {
     const { stdout } = this.#machine;
-    stdout.write(this.#styled(stdout, cutTo(more, this.columns - 1), "dim"));
+    stdout.write(this.#styled(stdout, truncateToWidth(more, this.columns - 1), "dim"));
     try {
       const key = await this.#keyboard.key(this.#signal);
-      if (key === undefined || key === "q" || key === "escape") throw new ReadEnough();
+      if (key === undefined || key === "q" || key === "escape") throw new OutputClosed();
       const isLine = ["return", "enter", "down", "j"].includes(key);
       this.#rowsLeft = key === "a" ? Infinity : Math.max(rows, isLine ? 1 : this.rows - 1);
     } finally {
@@ -142,7 +142,7 @@ export class Screen {
     }
   }
 
-  #styled(to: Display, text: string, style: Style | undefined): string {
+  #styled(to: TerminalOutput, text: string, style: TextStyle | undefined): string {
     const { NO_COLOR: noColour = "", TERM: terminal } = this.#machine.env;
     const isPlain = to.isTTY !== true || noColour !== "" || terminal === "dumb";
     return style === undefined || isPlain ? text : `\x1b[${styles[style]}m${text}\x1b[0m`;

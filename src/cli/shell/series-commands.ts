@@ -4,15 +4,15 @@ import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
 import type { Statement } from "../../influxql/ast.ts";
-import type { ResultAnswer } from "./answers.ts";
-import { Refusal, wrongUse } from "./failures.ts";
-import { exactJson, SeriesTables } from "./series-tables.ts";
-import type { Run } from "./session.ts";
+import type { StatementResponse } from "./answers.ts";
+import { ServerError, usageError } from "./failures.ts";
+import { parseJsonWithBigints, SeriesTables } from "./series-tables.ts";
+import type { CommandContext } from "./session.ts";
 
 const CHUNK_ROWS = 1000;
 
 interface Chunk {
-  readonly results?: readonly ResultAnswer[];
+  readonly results?: readonly StatementResponse[];
   readonly error?: string;
 }
 
@@ -20,7 +20,11 @@ interface Chunk {
  * Runs a query and prints its results. `beforeChange` is called before a write, and can throw to
  * prevent it.
  */
-export async function runQuery(run: Run, q: string, beforeChange: () => void): Promise<void> {
+export async function runQuery(
+  run: CommandContext,
+  q: string,
+  beforeChange: () => void,
+): Promise<void> {
   const statements = statementsIn(q);
   const isChange = statements?.some(changesSomething) === true;
   if (isChange) beforeChange();
@@ -32,13 +36,16 @@ export async function runQuery(run: Run, q: string, beforeChange: () => void): P
     await run.confirm(`${destroying}${where} cannot be undone.`);
   }
   const tables = new SeriesTables(run);
-  for await (const result of results(run, q)) await tables.add(result);
+  for await (const result of streamQueryResults(run, q)) await tables.add(result);
   if (tables.isEmpty && run.format === "table")
     await run.screen.print([isChange ? "OK" : "No rows"]);
 }
 
 /** Yields a query's results as they arrive. Throws if a statement fails. */
-export async function* results(run: Run, q: string): AsyncGenerator<ResultAnswer> {
+export async function* streamQueryResults(
+  run: CommandContext,
+  q: string,
+): AsyncGenerator<StatementResponse> {
   const { session, signal } = run;
   const { link, database: db, policy: rp } = session;
   const query = { db, rp, chunked: true, chunk_size: CHUNK_ROWS };
@@ -46,9 +53,9 @@ export async function* results(run: Run, q: string): AsyncGenerator<ResultAnswer
   const answer = await link.open({ method: "POST", path: "/query", query, body, signal });
   for await (const lines of answer.lines()) {
     for (const line of lines.filter((each) => each !== "")) {
-      const chunk = exactJson(line) as Chunk;
+      const chunk = parseJsonWithBigints(line) as Chunk;
       for (const result of chunk.results ?? [chunk]) {
-        if (result.error !== undefined) throw new Refusal(withAdvice(result.error));
+        if (result.error !== undefined) throw new ServerError(withAdvice(result.error));
         yield result;
       }
     }
@@ -56,19 +63,19 @@ export async function* results(run: Run, q: string): AsyncGenerator<ResultAnswer
 }
 
 /** Runs a SHOW statement and returns the values in its first column. */
-export async function namesShown(run: Run, q: string): Promise<string[]> {
+export async function queryFirstColumn(run: CommandContext, q: string): Promise<string[]> {
   const names: string[] = [];
-  for await (const { series = [] } of results(run, q)) {
+  for await (const { series = [] } of streamQueryResults(run, q)) {
     for (const { values = [] } of series) names.push(...values.map(([name]) => String(name)));
   }
   return names;
 }
 
-export async function insertPoints(run: Run, body: string): Promise<void> {
+export async function insertPoints(run: CommandContext, body: string): Promise<void> {
   const { session, signal } = run;
   const { link, database: db, policy: rp } = session;
-  if (db === undefined) throw wrongUse("INSERT needs a database: run use NAME first");
-  if (body === "") throw wrongUse("INSERT needs a point, as in: INSERT cpu,host=a load=0.5");
+  if (db === undefined) throw usageError("INSERT needs a database: run use NAME first");
+  if (body === "") throw usageError("INSERT needs a point, as in: INSERT cpu,host=a load=0.5");
   const answer = await link.open({
     method: "POST",
     path: "/write",

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ShellMachine } from "../../../test/support/shell-machine.ts";
-import { exactJson, SeriesTables } from "./series-tables.ts";
-import type { ResultAnswer } from "./answers.ts";
-import { Session } from "./session.ts";
+import { parseJsonWithBigints, SeriesTables } from "./series-tables.ts";
+import type { StatementResponse } from "./answers.ts";
+import { ShellSession } from "./session.ts";
 
 const part = (host: string): string => {
   const values = '[["2020-01-31T12:00:00.000000001Z",9223372036854775807,"[1234567890123456789]"]]';
@@ -13,9 +13,10 @@ const part = (host: string): string => {
 
 async function written(output: "json" | "csv"): Promise<string[]> {
   const machine = new ShellMachine();
-  await new Session(machine, { output }).run(async (run) => {
+  await new ShellSession(machine, { output }).run(async (run) => {
     const tables = new SeriesTables(run);
-    for (const host of ["a", "@b"]) await tables.add(exactJson(part(host)) as ResultAnswer);
+    for (const host of ["a", "@b"])
+      await tables.add(parseJsonWithBigints(part(host)) as StatementResponse);
   });
   return machine.written.stdout.split("\n");
 }

@@ -3,21 +3,21 @@
  * headed by its name and tags. In other formats, and in streams where series are interleaved, the
  * name and tags are columns of each row.
  */
-import type { ResultAnswer, SeriesAnswer } from "./answers.ts";
+import type { StatementResponse, SeriesResponse } from "./answers.ts";
 import { tagsText } from "./columns.ts";
 import { timeText } from "./people-text.ts";
 import { safeLine } from "./safe-text.ts";
 import { Table } from "./table.ts";
-import type { Column, View } from "./table.ts";
-import type { Zone } from "./zone.ts";
+import type { Column, OutputContext } from "./table.ts";
+import type { ShellTimeZone } from "./zone.ts";
 
-type Row = NonNullable<SeriesAnswer["values"]>[number];
+type Row = NonNullable<SeriesResponse["values"]>[number];
 
 const rfc3339 = /^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\d(\.\d+)?(?:Z|[+-]\d\d:\d\d)$/;
 const textOrLarge = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[,[])(-?\d{16,})(?=[,\]])/g;
 
 export class SeriesTables {
-  readonly #view: View;
+  readonly #view: OutputContext;
   readonly #hasHeadings: boolean;
   /**
    * Identifies the columns and heading of the current table. A new table starts when they change.
@@ -25,7 +25,7 @@ export class SeriesTables {
   #shape = "";
   #table: Table<Row> | undefined;
 
-  constructor(view: View, { isStream = false } = {}) {
+  constructor(view: OutputContext, { isStream = false } = {}) {
     this.#view = view;
     this.#hasHeadings = view.format === "table" && !isStream;
   }
@@ -34,12 +34,16 @@ export class SeriesTables {
     return this.#table === undefined;
   }
 
-  async add({ statement_id: statement, series = [], messages = [] }: ResultAnswer): Promise<void> {
+  async add({
+    statement_id: statement,
+    series = [],
+    messages = [],
+  }: StatementResponse): Promise<void> {
     for (const { text } of messages) this.#view.screen.note(safeLine(text));
     for (const each of series) await this.#addSeries(each, statement);
   }
 
-  async #addSeries(series: SeriesAnswer, statement: number | undefined): Promise<void> {
+  async #addSeries(series: SeriesResponse, statement: number | undefined): Promise<void> {
     const { name = "", tags = {}, columns = [], values = [] } = series;
     const heading = `${name} ${tagsText(tags)}`.trim();
     const own = this.#hasHeadings ? [] : [["series", name] as const, ...Object.entries(tags)];
@@ -65,7 +69,7 @@ export class SeriesTables {
 /**
  * Like JSON.parse(), but returns large integers in arrays as bigints so that no digits are lost.
  */
-export function exactJson(text: string): unknown {
+export function parseJsonWithBigints(text: string): unknown {
   if (!/[,[]-?\d{16,}[,\]]/.test(text)) return JSON.parse(text);
   // Wrap each large integer in a marker object. This is unambiguous because rows never contain
   // objects.
@@ -97,7 +101,7 @@ function columnOf(name: string, at: number, rows: readonly Row[]): Column<Row> {
   };
 }
 
-function exactTimeText(time: string, zone: Zone): string {
+function exactTimeText(time: string, zone: ShellTimeZone): string {
   return timeText(Date.parse(time), zone) + (rfc3339.exec(time)?.[1] ?? "");
 }
 

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../test/support/shell-fixture.ts";
-import { keyNames, measurementNames, NAMES_MAX } from "./server-names.ts";
-import { Session } from "./session.ts";
+import { keyNames, measurementNames, FETCHED_NAMES_MAX } from "./server-names.ts";
+import { ShellSession } from "./session.ts";
 
 test("names are fetched by a literal prefix, and their number is limited", async (t) => {
   const { script, machine } = await shellFixture(t);
@@ -10,11 +10,11 @@ test("names are fetched by a literal prefix, and their number is limited", async
   await script(
     `MSET a*b 1 acb 1 ${many}\nCREATE DATABASE db;\nuse db\nINSERT a/b v=1\nINSERT b v=1`,
   );
-  const session = new Session(machine(), { db: "db" });
+  const session = new ShellSession(machine(), { db: "db" });
   t.after(() => session.close());
   await session.run(async (run) => {
     assert.deepEqual(await keyNames(run, "a*"), ["a*b"]);
-    assert.equal((await keyNames(run, "key:")).length, NAMES_MAX);
+    assert.equal((await keyNames(run, "key:")).length, FETCHED_NAMES_MAX);
     assert.deepEqual(await measurementNames(run, "a/"), ["a/b"]);
   });
 });

@@ -3,12 +3,12 @@
  * suggestions.
  */
 import { quoteName } from "../../influxql/quote.ts";
-import type { EventAnswer, SearchAnswer } from "./answers.ts";
-import type { Arguments } from "./arguments.ts";
+import type { EventResponse, SearchResponse } from "./answers.ts";
+import type { ParsedArguments } from "./arguments.ts";
 import { apiPath } from "./http-link.ts";
 import type { ParameterName } from "./parameters.ts";
-import { askOverHttp } from "./redis-commands.ts";
-import type { Run } from "./session.ts";
+import { runRedisOverHttp } from "./redis-commands.ts";
+import type { CommandContext } from "./session.ts";
 import { readTasks } from "./words/tasks.ts";
 import { readGroups, readSchedules, readTopics } from "./words/lists.ts";
 import { readWorkflows } from "./words/workflows.ts";
@@ -16,16 +16,16 @@ import { readWorkflows } from "./words/workflows.ts";
 /**
  * The maximum number of names to fetch for objects that can number in the millions, such as keys.
  */
-export const NAMES_MAX = 50;
+export const FETCHED_NAMES_MAX = 50;
 
 /**
  * Returns possible values of a parameter, given the earlier arguments. The result may include
  * values that do not start with `begun`.
  */
-export async function valuesOf(
-  run: Run,
+export async function fetchParameterValues(
+  run: CommandContext,
   name: ParameterName,
-  { given, begun }: { readonly given: Arguments; readonly begun: string },
+  { given, begun }: { readonly given: ParsedArguments; readonly begun: string },
 ): Promise<string[]> {
   const topic = given.text("topic");
   switch (name) {
@@ -42,8 +42,13 @@ export async function valuesOf(
     case "name":
       return subjectNames(run, given.text("kind"), begun);
     case "id": {
-      const query = { topic, prefix: begun || undefined, limit: NAMES_MAX, payloadBytesMax: 0 };
-      const { items } = await run.get<SearchAnswer<EventAnswer>>(apiPath`events`, query);
+      const query = {
+        topic,
+        prefix: begun || undefined,
+        limit: FETCHED_NAMES_MAX,
+        payloadBytesMax: 0,
+      };
+      const { items } = await run.get<SearchResponse<EventResponse>>(apiPath`events`, query);
       return items.map((each) => each.id);
     }
     default:
@@ -54,51 +59,75 @@ export async function valuesOf(
 /**
  * Returns the server's Redis command names in lower case. Subcommands have the form "client|list".
  */
-export function commandNames(run: Run): Promise<string[]> {
-  return listed(run, ["COMMAND", "LIST"]);
+export function commandNames(run: CommandContext): Promise<string[]> {
+  return namesFromCommand(run, ["COMMAND", "LIST"]);
 }
 
 /** Returns the namespaces at the level of the partly typed path `begun`. */
-export async function namespaceNames(run: Run, begun: string): Promise<string[]> {
+export async function namespaceNames(run: CommandContext, begun: string): Promise<string[]> {
   const parent = begun.slice(0, begun.lastIndexOf(".") + 1);
-  const names = await listed(run, ["NAMESPACE", "LIST", ...(parent ? [parent.slice(0, -1)] : [])]);
+  const names = await namesFromCommand(run, [
+    "NAMESPACE",
+    "LIST",
+    ...(parent ? [parent.slice(0, -1)] : []),
+  ]);
   return names.map((name) => parent + name);
 }
 
-export async function keyNames(run: Run, begun: string): Promise<string[]> {
+export async function keyNames(run: CommandContext, begun: string): Promise<string[]> {
   const pattern = `${begun.replaceAll(/[*?[\]\\]/g, "\\$&")}*`;
-  const reply = await askOverHttp(run, ["SCAN", "0", "MATCH", pattern, "COUNT", String(NAMES_MAX)]);
+  const reply = await runRedisOverHttp(run, [
+    "SCAN",
+    "0",
+    "MATCH",
+    pattern,
+    "COUNT",
+    String(FETCHED_NAMES_MAX),
+  ]);
   return textsIn(Array.isArray(reply) ? reply[1] : []);
 }
 
-export function databaseNames(run: Run): Promise<string[]> {
-  return shown(run, "SHOW DATABASES");
+export function databaseNames(run: CommandContext): Promise<string[]> {
+  return namesFromQuery(run, "SHOW DATABASES");
 }
 
-export function measurementNames(run: Run, begun: string): Promise<string[]> {
+export function measurementNames(run: CommandContext, begun: string): Promise<string[]> {
   const pattern = begun.replaceAll(/[^\p{L}\p{N}_ ]/gu, ".");
-  return shown(run, `SHOW MEASUREMENTS WITH MEASUREMENT =~ /^${pattern}/ LIMIT ${NAMES_MAX}`);
+  return namesFromQuery(
+    run,
+    `SHOW MEASUREMENTS WITH MEASUREMENT =~ /^${pattern}/ LIMIT ${FETCHED_NAMES_MAX}`,
+  );
 }
 
 /** Returns the field and tag keys of `measurement`, or of any measurement if it is undefined. */
-export function columnNames(run: Run, measurement: string | undefined): Promise<string[]> {
+export function columnNames(
+  run: CommandContext,
+  measurement: string | undefined,
+): Promise<string[]> {
   const from = measurement === undefined ? "" : ` FROM ${quoteName(measurement)}`;
-  return shown(run, `SHOW FIELD KEYS${from} LIMIT 1000; SHOW TAG KEYS${from} LIMIT 1000`);
+  return namesFromQuery(run, `SHOW FIELD KEYS${from} LIMIT 1000; SHOW TAG KEYS${from} LIMIT 1000`);
 }
 
-async function subjectNames(run: Run, kind: string | undefined, begun: string): Promise<string[]> {
-  if (kind === "user") return listed(run, ["ACL", "USERS"]);
+async function subjectNames(
+  run: CommandContext,
+  kind: string | undefined,
+  begun: string,
+): Promise<string[]> {
+  if (kind === "user") return namesFromCommand(run, ["ACL", "USERS"]);
   if (kind === "namespace") return namespaceNames(run, begun);
   return kind === "database" ? databaseNames(run) : [];
 }
 
-async function shown(run: Run, query: string): Promise<string[]> {
-  const { namesShown } = await import("./series-commands.ts");
+async function namesFromQuery(run: CommandContext, query: string): Promise<string[]> {
+  const { queryFirstColumn: namesShown } = await import("./series-commands.ts");
   return namesShown(run, query);
 }
 
-async function listed(run: Run, command: readonly string[]): Promise<string[]> {
-  return textsIn(await askOverHttp(run, command));
+async function namesFromCommand(
+  run: CommandContext,
+  command: readonly string[],
+): Promise<string[]> {
+  return textsIn(await runRedisOverHttp(run, command));
 }
 
 function textsIn(reply: unknown): string[] {

@@ -7,16 +7,18 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { ShellMachine } from "../../../test/support/shell-machine.ts";
-import { Session } from "./session.ts";
+import { ShellSession } from "./session.ts";
 import type { SessionOptions } from "./session.ts";
 
-test("Session takes the user from flags, the URL and the environment", (t) => {
+test("ShellSession takes the user from flags, the URL and the environment", (t) => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-session-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const passwordFile = join(folder, "password");
   writeFileSync(passwordFile, "\ufefffile\r\nmore");
   const loginOf = (options: SessionOptions, env = {}): string => {
-    return Object.values(new Session(new ShellMachine({ env }), options).link.login ?? {}).join();
+    return Object.values(
+      new ShellSession(new ShellMachine({ env }), options).link.login ?? {},
+    ).join();
   };
   const env = { CRONOS_PASSWORD: "variable" };
   assert.equal(loginOf({}), "");
@@ -29,7 +31,7 @@ test("Session takes the user from flags, the URL and the environment", (t) => {
   assert.throws(() => loginOf({ server: "redis://ann:a@localhost" }), /URL redis:\/\/localhost: /);
 });
 
-test("Run.get() retries a rate-limited request a bounded number of times", async (t) => {
+test("CommandContext.get() retries a rate-limited request a bounded number of times", async (t) => {
   let refusals = 2;
   const server = createServer((_request, answer) => {
     if (refusals-- > 0) answer.writeHead(429, { "retry-after": "0" });
@@ -37,7 +39,7 @@ test("Run.get() retries a rate-limited request a bounded number of times", async
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
   const { port } = server.address() as AddressInfo;
-  const session = new Session(new ShellMachine(), { server: `127.0.0.1:${port}` });
+  const session = new ShellSession(new ShellMachine(), { server: `127.0.0.1:${port}` });
   t.after(() => (session.close(), server.close()));
   assert.equal(await session.run((run) => run.get("/")), 7);
   refusals = Infinity;

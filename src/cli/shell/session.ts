@@ -1,24 +1,24 @@
 /**
- * `Session` holds the state that lasts between shell commands: the server, user, namespace and
- * output settings. `Run` is the context of a single command, which Ctrl-C aborts.
+ * `ShellSession` holds the state that lasts between shell commands: the server, user, namespace and
+ * output settings. `CommandContext` is the context of a single command, which Ctrl-C aborts.
  */
 import { setMaxListeners } from "node:events";
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { systemErrorCode } from "../../base/any-realm.ts";
 import { decodeUserText } from "../../base/plain-text.ts";
-import { loginOf } from "../http-target.ts";
-import { Interrupted, ReadEnough, Refusal, wrongUse } from "./failures.ts";
-import type { Format } from "./formats.ts";
-import { HttpLink } from "./http-link.ts";
-import type { Query } from "../http-client.ts";
+import { resolveLogin } from "../http-target.ts";
+import { Interrupted, OutputClosed, ServerError, usageError } from "./failures.ts";
+import type { OutputFormat } from "./formats.ts";
+import { ShellHttpClient } from "./http-link.ts";
+import type { QueryParameters } from "../http-client.ts";
 import type { ShellRequest } from "./http-link.ts";
 import { Keyboard } from "./keyboard.ts";
-import type { Machine } from "./machine.ts";
+import type { ShellProcess } from "./machine.ts";
 import { safeLine } from "./safe-text.ts";
 import { Screen } from "./screen.ts";
-import type { View } from "./table.ts";
-import { Zone } from "./zone.ts";
+import type { OutputContext } from "./table.ts";
+import { ShellTimeZone } from "./zone.ts";
 
 const TRIES_MAX = 5;
 const WAIT_MS_MAX = 5000;
@@ -32,23 +32,23 @@ export interface SessionOptions {
   readonly namespace?: string | undefined;
   readonly db?: string | undefined;
   readonly tz?: string | undefined;
-  readonly output?: Format | undefined;
+  readonly output?: OutputFormat | undefined;
   readonly json?: boolean | undefined;
   readonly yes?: boolean | undefined;
 }
 
-export class Session {
-  readonly machine: Machine;
+export class ShellSession {
+  readonly machine: ShellProcess;
   readonly options: SessionOptions;
-  readonly link: HttpLink;
+  readonly link: ShellHttpClient;
   readonly keyboard: Keyboard;
   readonly screen: Screen;
   /** The current namespace, or undefined for the user's home namespace. */
   namespace: string | undefined;
   database: string | undefined;
   policy: string | undefined;
-  zone: Zone;
-  format: Format;
+  zone: ShellTimeZone;
+  format: OutputFormat;
   isExpanded = false;
   isTimed = false;
   /**
@@ -61,26 +61,29 @@ export class Session {
   #running: AbortController | undefined;
 
   /** Throws INVALID_ARGUMENT if the URL, password file or time zone is invalid. */
-  constructor(machine: Machine, options: SessionOptions) {
+  constructor(machine: ShellProcess, options: SessionOptions) {
     const { server = machine.env["CRONOS_URL"] || "http://127.0.0.1:8080", tz, json } = options;
     this.machine = machine;
     this.options = options;
-    this.link = new HttpLink(server);
+    this.link = new ShellHttpClient(server);
     const { user, passwordFile } = options;
     const password = passwordFile === undefined ? undefined : passwordIn(passwordFile);
-    this.link.login = loginOf(this.link.url, { user, password }, machine.env);
+    this.link.login = resolveLogin(this.link.url, { user, password }, machine.env);
     this.keyboard = new Keyboard(machine, this.#interrupt);
     this.screen = new Screen(machine, this.keyboard);
     this.namespace = options.namespace;
     this.database = options.db;
-    this.zone = tz === undefined ? new Zone() : Zone.named(tz);
+    this.zone = tz === undefined ? new ShellTimeZone() : ShellTimeZone.named(tz);
     this.format = json ? "json" : (options.output ?? (machine.stdout.isTTY ? "table" : "raw"));
   }
 
-  /** Runs one command. Nested commands, such as those in a file run by \i, share its `Run`. */
-  async run<Result>(command: (run: Run) => Promise<Result>): Promise<Result> {
+  /**
+   * Runs one command. Nested commands, such as those in a file run by \i, share its
+   * `CommandContext`.
+   */
+  async run<Result>(command: (run: CommandContext) => Promise<Result>): Promise<Result> {
     const running = new AbortController();
-    const closed = (): void => running.abort(new ReadEnough());
+    const closed = (): void => running.abort(new OutputClosed());
     // Every request that is waiting for a socket adds a listener to the signal.
     setMaxListeners(0, running.signal);
     this.#running = running;
@@ -88,11 +91,11 @@ export class Session {
     this.machine.stdout.on("error", closed);
     this.screen.begin(running.signal);
     try {
-      return await command(new Run(this, running.signal));
+      return await command(new CommandContext(this, running.signal));
     } catch (error) {
       // After an abort, report its reason instead of the error that the interrupted operation
       // threw.
-      throw running.signal.aborted && !(error instanceof ReadEnough)
+      throw running.signal.aborted && !(error instanceof OutputClosed)
         ? running.signal.reason
         : error;
     } finally {
@@ -101,7 +104,7 @@ export class Session {
       this.machine.stdout.off("error", closed);
       this.#running = undefined;
       // Close any responses that were not read completely.
-      running.abort(new ReadEnough());
+      running.abort(new OutputClosed());
     }
   }
 
@@ -114,17 +117,17 @@ export class Session {
 }
 
 /** The flags with which a single command overrides the session's settings. */
-export interface RunFlags {
+export interface CommandFlags {
   readonly isJson?: boolean;
   readonly isSure?: boolean;
 }
 
-export class Run implements View {
-  readonly session: Session;
+export class CommandContext implements OutputContext {
+  readonly session: ShellSession;
   readonly signal: AbortSignal;
-  readonly #flags: RunFlags;
+  readonly #flags: CommandFlags;
 
-  constructor(session: Session, signal: AbortSignal, flags: RunFlags = {}) {
+  constructor(session: ShellSession, signal: AbortSignal, flags: CommandFlags = {}) {
     this.session = session;
     this.signal = signal;
     this.#flags = flags;
@@ -134,7 +137,7 @@ export class Run implements View {
     return this.session.screen;
   }
 
-  get format(): Format {
+  get format(): OutputFormat {
     return this.#flags.isJson ? "json" : this.session.format;
   }
 
@@ -142,7 +145,7 @@ export class Run implements View {
     return this.session.isExpanded;
   }
 
-  get zone(): Zone {
+  get zone(): ShellTimeZone {
     return this.session.zone;
   }
 
@@ -155,12 +158,13 @@ export class Run implements View {
    * Sends a GET request and retries it if it is rate-limited, so that a paged list is not cut
    * short.
    */
-  async get<Body>(path: string, query: Query = {}): Promise<Body> {
+  async get<Body>(path: string, query: QueryParameters = {}): Promise<Body> {
     for (let tries = 1; ; tries++) {
       try {
         return await this.ask({ path, query });
       } catch (error) {
-        const waitMs = error instanceof Refusal && error.status === 429 ? error.waitMs : undefined;
+        const waitMs =
+          error instanceof ServerError && error.status === 429 ? error.waitMs : undefined;
         if (waitMs === undefined || waitMs > WAIT_MS_MAX || tries === TRIES_MAX) throw error;
         await sleep(waitMs, undefined, { signal: this.signal });
       }
@@ -183,7 +187,8 @@ export class Run implements View {
    */
   async confirm(sentence: string): Promise<void> {
     if (this.isSure) return;
-    if (!this.screen.hasPerson) throw wrongUse(`${sentence} Nothing was done: add --yes to run it`);
+    if (!this.screen.hasPerson)
+      throw usageError(`${sentence} Nothing was done: add --yes to run it`);
     this.screen.progress(undefined);
     const answer = await this.session.keyboard.answer(`${safeLine(sentence)} Continue? [y/N] `);
     if (!/^y(?:es)?$/i.test(answer?.trim() ?? "")) throw new Interrupted("Nothing was done");
@@ -194,6 +199,8 @@ function passwordIn(file: string): string {
   try {
     return decodeUserText(readFileSync(file), "The password").split(/\r?\n/, 1)[0] ?? "";
   } catch (error) {
-    throw wrongUse(`Cannot read the password in ${file}: ${systemErrorCode(error) ?? "not UTF-8"}`);
+    throw usageError(
+      `Cannot read the password in ${file}: ${systemErrorCode(error) ?? "not UTF-8"}`,
+    );
   }
 }

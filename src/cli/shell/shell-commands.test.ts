@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { shellFixture } from "../../../test/support/shell-fixture.ts";
-import { words } from "./words.ts";
+import { builtinCommands } from "./words.ts";
 
 test("the backslash commands change how results are shown", async (t) => {
   const { prompt } = await shellFixture(t);
@@ -21,7 +21,7 @@ test("help covers every built-in command, and asks the server about Redis comman
   const { output } = await shellFixture(t);
   const help = (name: string): Promise<string> => output(["shell", "-c", `help ${name}`]);
   const all = await help("");
-  for (const { name, summary } of words)
+  for (const { name, summary } of builtinCommands)
     assert.match(all, new RegExp(`^  ${name} .*${summary}$`, "m"));
   assert.ok(all.split("\n").every((line) => line.length <= 80));
   assert.match(await help("retry"), /^retry TOPIC \[GROUP\] …\n[^]*^ {2}rate N\/s /m);

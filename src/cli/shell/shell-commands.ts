@@ -4,31 +4,31 @@
  */
 import { invalidField, describeValidNames } from "../../base/invalid-argument.ts";
 import { nearestName } from "../../base/nearest-name.ts";
-import { Refusal, suggestion, wrongUse } from "./failures.ts";
-import { help } from "./help.ts";
-import type { Helped } from "./help.ts";
+import { ServerError, suggestionSuffix, usageError } from "./failures.ts";
+import { printHelp } from "./help.ts";
+import type { HelpEntry } from "./help.ts";
 import { databaseNames } from "./server-names.ts";
-import type { Run } from "./session.ts";
-import { formats } from "./formats.ts";
-import { tokensOf } from "./tokens.ts";
-import { Zone } from "./zone.ts";
+import type { CommandContext } from "./session.ts";
+import { outputFormats } from "./formats.ts";
+import { tokenize } from "./tokens.ts";
+import { ShellTimeZone } from "./zone.ts";
 
 /** The interpreter methods that meta-commands call. */
 export interface ShellControl {
-  runFile(run: Run, file: string): Promise<void>;
-  editLast(run: Run): Promise<void>;
+  runFile(run: CommandContext, file: string): Promise<void>;
+  editLast(run: CommandContext): Promise<void>;
   exit(): void;
 }
 
-export interface ShellCommand extends Helped {
+export interface MetaCommand extends HelpEntry {
   readonly names: readonly string[];
-  run(run: Run, rest: string, control: ShellControl): Promise<void> | void;
+  run(run: CommandContext, rest: string, control: ShellControl): Promise<void> | void;
 }
 
 /** The server's internal database, which SHOW DATABASES does not list. */
 const serverDatabase = "_server";
 
-export const shellCommands: readonly ShellCommand[] = [
+export const metaCommands: readonly MetaCommand[] = [
   {
     names: ["use"],
     usage: "use DB[.POLICY]",
@@ -37,12 +37,12 @@ export const shellCommands: readonly ShellCommand[] = [
   },
   {
     names: ["\\o"],
-    usage: `\\o ${formats.join("|")}`,
+    usage: `\\o ${outputFormats.join("|")}`,
     summary: "Set the output format",
     run({ session, screen }, rest) {
-      const format = rest === "" ? session.format : formats.find((each) => each === rest);
+      const format = rest === "" ? session.format : outputFormats.find((each) => each === rest);
       if (format === undefined)
-        throw invalidField("format", rest, describeValidNames(rest, formats));
+        throw invalidField("format", rest, describeValidNames(rest, outputFormats));
       session.format = format;
       screen.tell(`Results are written as ${format}`);
     },
@@ -70,7 +70,7 @@ export const shellCommands: readonly ShellCommand[] = [
     usage: "\\tz [ZONE]",
     summary: "Set the time zone, such as Berlin or UTC",
     run({ session, screen }, rest) {
-      if (rest !== "") session.zone = Zone.named(unquoted(rest));
+      if (rest !== "") session.zone = ShellTimeZone.named(unquoted(rest));
       screen.tell(`Times are in ${session.zone.name}`);
     },
   },
@@ -79,7 +79,7 @@ export const shellCommands: readonly ShellCommand[] = [
     usage: "\\i FILE",
     summary: "Run the commands in a file",
     run(run, rest, control) {
-      if (rest === "" || rest === "-") throw wrongUse("\\i needs a file: \\i FILE");
+      if (rest === "" || rest === "-") throw usageError("\\i needs a file: \\i FILE");
       const home = run.session.machine.env["HOME"] ?? "~";
       return control.runFile(
         run,
@@ -103,7 +103,7 @@ export const shellCommands: readonly ShellCommand[] = [
     names: ["help", "\\?", "\\h"],
     usage: "help [NAME], \\?",
     summary: "Show this list, or help for one command",
-    run: (run, rest) => help(run, rest, shellCommands),
+    run: (run, rest) => printHelp(run, rest, metaCommands),
   },
   {
     names: ["exit", "quit", "\\q"],
@@ -113,21 +113,21 @@ export const shellCommands: readonly ShellCommand[] = [
   },
 ];
 
-export function shellCommandNamed(name: string): ShellCommand {
-  const command = shellCommands.find(({ names }) => names.includes(name));
+export function metaCommandNamed(name: string): MetaCommand {
+  const command = metaCommands.find(({ names }) => names.includes(name));
   if (command !== undefined) return command;
-  throw wrongUse(`Unknown command ${name}: \\? lists them`);
+  throw usageError(`Unknown command ${name}: \\? lists them`);
 }
 
-async function use(run: Run, rest: string): Promise<void> {
-  if (rest === "") throw wrongUse("use needs a database: SHOW DATABASES; lists them");
+async function use(run: CommandContext, rest: string): Promise<void> {
+  if (rest === "") throw usageError("use needs a database: SHOW DATABASES; lists them");
   const known = [...(await databaseNames(run)), serverDatabase];
   const [, first = rest, second] = /^("[^"]*"|[^."]+)(?:\.(.+))?$/.exec(rest) ?? [];
   const [database, policy] = known.includes(rest) ? [rest] : [unquoted(first), second];
   if (!known.includes(database)) {
     const advice = ": CREATE DATABASE creates one; for a namespace run NAMESPACE USE NAME";
-    throw new Refusal(
-      `No database ${database}${suggestion(nearestName(database, known)) || advice}`,
+    throw new ServerError(
+      `No database ${database}${suggestionSuffix(nearestName(database, known)) || advice}`,
     );
   }
   Object.assign(run.session, { database, policy: policy && unquoted(policy) });
@@ -140,6 +140,6 @@ function switched(rest: string, isOn: boolean): boolean {
 }
 
 function unquoted(text: string): string {
-  const [only, ...more] = /^["']/.test(text) ? tokensOf(text) : [];
+  const [only, ...more] = /^["']/.test(text) ? tokenize(text) : [];
   return only === undefined || more.length > 0 ? text : only.text;
 }

@@ -1,32 +1,32 @@
 /**
  * The entry points of `cronosdb shell` and the built-in subcommands. Each returns the exit status.
  */
-import { NoConnection } from "../no-connection.ts";
-import { statuses, statusOf } from "./failures.ts";
-import type { Machine } from "./machine.ts";
-import { runWord } from "./run-word.ts";
-import { Session } from "./session.ts";
+import { ConnectionError } from "../no-connection.ts";
+import { shellExitCodes, exitCodeOf } from "./failures.ts";
+import type { ShellProcess } from "./machine.ts";
+import { runBuiltin } from "./run-word.ts";
+import { ShellSession } from "./session.ts";
 import type { SessionOptions } from "./session.ts";
 import { failureText } from "./tell-failure.ts";
-import type { Word } from "./words.ts";
+import type { BuiltinCommand } from "./words.ts";
 
 export interface ShellOptions extends SessionOptions {
   /** The commands given with -c, which run instead of reading standard input. */
   readonly command?: readonly string[] | undefined;
 }
 
-export function startWord(
-  machine: Machine,
+export function startBuiltin(
+  machine: ShellProcess,
   options: SessionOptions,
-  { word, args }: { readonly word: Word; readonly args: readonly string[] },
+  { word, args }: { readonly word: BuiltinCommand; readonly args: readonly string[] },
 ): Promise<number> {
   return inSession(machine, options, (session) => {
     session.wordPrefix = "cronosdb ";
-    return session.run((run) => runWord(run, word, args));
+    return session.run((run) => runBuiltin(run, word, args));
   });
 }
 
-export function startShell(machine: Machine, options: ShellOptions): Promise<number> {
+export function startShell(machine: ShellProcess, options: ShellOptions): Promise<number> {
   return inSession(machine, options, async (session) => {
     const { Interpreter } = await import("./interpreter.ts");
     const interpreter = new Interpreter();
@@ -48,24 +48,24 @@ export function startShell(machine: Machine, options: ShellOptions): Promise<num
 }
 
 async function inSession(
-  machine: Machine,
+  machine: ShellProcess,
   options: SessionOptions,
-  use: (session: Session) => Promise<void>,
+  use: (session: ShellSession) => Promise<void>,
 ): Promise<number> {
-  let session: Session | undefined;
+  let session: ShellSession | undefined;
   try {
-    session = new Session(machine, options);
+    session = new ShellSession(machine, options);
     await use(session);
-    return statuses.ok;
+    return shellExitCodes.ok;
   } catch (error) {
     const text = failureText(error, "set CRONOS_PASSWORD, or pass --user and --password-file");
     const isDefault = options.server === undefined && !machine.env["CRONOS_URL"];
-    const isAbsent = error instanceof NoConnection && isDefault;
+    const isAbsent = error instanceof ConnectionError && isDefault;
     const advice = isAbsent
       ? "\nStart a server with: cronosdb. Or name another one in CRONOS_URL"
       : "";
     if (text !== "") machine.stderr.write(`cronosdb: ${text}${advice}\n`);
-    return statusOf(error);
+    return exitCodeOf(error);
   } finally {
     session?.close();
   }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { endsQuery, statementOf } from "./statement.ts";
+import { endsQuery, classifyLine } from "./statement.ts";
 
 const lines = {
   nothing: ["", " ", "# a", "-- a", ";"],
@@ -34,14 +34,14 @@ const lines = {
 
 for (const [kind, all] of Object.entries(lines)) {
   test(`statementOf() recognizes lines of the kind ${kind}`, () => {
-    for (const line of all) assert.equal(statementOf(line).kind, kind, line);
+    for (const line of all) assert.equal(classifyLine(line).kind, kind, line);
   });
 }
 
 test("statementOf() leaves a semicolon where it may be data", () => {
-  assert.deepEqual(statementOf("SET a b;"), { kind: "redis", text: "SET a b;" });
-  assert.deepEqual(statementOf("COMMIT;"), { kind: "redis", text: "COMMIT" });
-  assert.equal(Reflect.get(statementOf("publish a b c;"), "rest"), "a b c;");
+  assert.deepEqual(classifyLine("SET a b;"), { kind: "redis", text: "SET a b;" });
+  assert.deepEqual(classifyLine("COMMIT;"), { kind: "redis", text: "COMMIT" });
+  assert.equal(Reflect.get(classifyLine("publish a b c;"), "rest"), "a b c;");
 });
 
 test("endsQuery() ignores a semicolon in a string, a pattern or a comment", () => {

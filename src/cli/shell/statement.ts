@@ -6,35 +6,37 @@
  *   SELECT, SHOW, DROP …    InfluxQL; SELECT with only a number is Redis
  *   anything else           a Redis command
  */
-import { wordNamed } from "./words.ts";
-import type { Word } from "./words.ts";
+import { findBuiltinCommand } from "./words.ts";
+import type { BuiltinCommand } from "./words.ts";
 
-export type Statement =
+export type ShellStatement =
   | { readonly kind: "nothing" }
   | { readonly kind: "shell"; readonly name: string; readonly rest: string }
-  | { readonly kind: "word"; readonly word: Word; readonly rest: string }
+  | { readonly kind: "word"; readonly word: BuiltinCommand; readonly rest: string }
   | { readonly kind: "points"; readonly rest: string }
   | { readonly kind: "query"; readonly text: string }
   | { readonly kind: "redis"; readonly text: string };
 
 /** The meta-commands that need no backslash. */
-export const bareCommands: readonly string[] = ["help", "use", "exit", "quit", "clear"];
+export const bareMetaCommands: readonly string[] = ["help", "use", "exit", "quit", "clear"];
 
 /** The built-in commands whose names are also Redis commands. */
-export const sharedWords: readonly string[] = ["publish", "watch", "move"];
+export const namesSharedWithRedis: readonly string[] = ["publish", "watch", "move"];
 
-export const queryWords: readonly string[] =
+export const influxqlVerbs: readonly string[] =
   "select show explain create alter drop delete grant revoke kill run".split(" ");
 
-/** The keywords after SHOW that need another keyword. `shownAlone` matches those that do not. */
-const shownPairs = /^(?:api|continuous|field|measurement|retention|shard|standing|tag)$/i;
-const shownAlone = new RegExp(
+/**
+ * The keywords after SHOW that need another keyword. `showFinalKeywords` matches those that do not.
+ */
+const showPrefixKeywords = /^(?:api|continuous|field|measurement|retention|shard|standing|tag)$/i;
+const showFinalKeywords = new RegExp(
   "^(?:bindings|databases|diagnostics|grants|measurements|queries|series|shards|stats|" +
     "subscriptions|users)$",
   "i",
 );
 
-export function statementOf(line: string): Statement {
+export function classifyLine(line: string): ShellStatement {
   const text = line.trim();
   if (text === "" || /^(?:#|--|;$)/.test(text)) return { kind: "nothing" };
   const first = /^(?:\\(?:[a-z]+|\?)?|[^\s;*]+)/i.exec(text)?.[0] ?? "";
@@ -43,13 +45,16 @@ export function statementOf(line: string): Statement {
   // Ignore a trailing semicolon, which SQL users add out of habit.
   const bareRest = rest.replace(/;$/, "").trimEnd();
   if (name === "?") return { kind: "shell", name: "help", rest: bareRest };
-  if (name.startsWith("\\") || bareCommands.includes(name)) {
+  if (name.startsWith("\\") || bareMetaCommands.includes(name)) {
     return { kind: "shell", name, rest: bareRest };
   }
   if (name === "insert") return { kind: "points", rest };
   if (isQuery(first, bareRest)) return { kind: "query", text };
-  const word = wordNamed(name);
-  if (word !== undefined && !(sharedWords.includes(name) && first === name.toUpperCase())) {
+  const word = findBuiltinCommand(name);
+  if (
+    word !== undefined &&
+    !(namesSharedWithRedis.includes(name) && first === name.toUpperCase())
+  ) {
     // Keep the semicolon for `publish`, where it may be part of the payload.
     return { kind: "word", word, rest: name === "publish" ? rest : bareRest };
   }
@@ -66,7 +71,7 @@ function isQuery(first: string, rest: string): boolean {
     case "show":
       return first === "SHOW" || isShowQuery(rest.split(/[\s;]+/, 4));
     default:
-      return queryWords.includes(first.toLowerCase());
+      return influxqlVerbs.includes(first.toLowerCase());
   }
 }
 
@@ -75,8 +80,8 @@ function isQuery(first: string, rest: string): boolean {
  * "users".
  */
 function isShowQuery([second = "", third, fourth]: readonly string[]): boolean {
-  if (shownPairs.test(second)) return true;
-  if (!shownAlone.test(second)) return false;
+  if (showPrefixKeywords.test(second)) return true;
+  if (!showFinalKeywords.test(second)) return false;
   if (third === "--json" || fourth === "--json") return false;
   return third === undefined || fourth !== undefined || /^(?:on|for|cardinality)$/i.test(third);
 }

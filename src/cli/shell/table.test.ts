@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ShellMachine } from "../../../test/support/shell-machine.ts";
 import { countColumn, printList, textColumn, timeColumn } from "./columns.ts";
-import { Session } from "./session.ts";
+import { ShellSession } from "./session.ts";
 import type { SessionOptions } from "./session.ts";
 
 const time = Date.parse("2020-01-31T12:00:00Z");
@@ -13,7 +13,9 @@ const rows = [
 
 async function written(options: SessionOptions, isExpanded = false): Promise<string[]> {
   const machine = new ShellMachine({ size: { columns: 60, rows: 50 } });
-  const session = Object.assign(new Session(machine, { tz: "Tokyo", ...options }), { isExpanded });
+  const session = Object.assign(new ShellSession(machine, { tz: "Tokyo", ...options }), {
+    isExpanded,
+  });
   await session.run((run) => {
     return printList<(typeof rows)[number]>(run, {
       pages: [rows],

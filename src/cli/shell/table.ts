@@ -4,17 +4,17 @@
  */
 import { unreachable } from "../../base/assert.ts";
 import { csvCell } from "./csv-cell.ts";
-import type { Format } from "./formats.ts";
-import { safeJson, safeLine, tabCell } from "./safe-text.ts";
+import type { OutputFormat } from "./formats.ts";
+import { safeJson, safeLine, tsvCell } from "./safe-text.ts";
 import type { Screen } from "./screen.ts";
-import { cutTo, widthOf } from "./text-width.ts";
-import type { Zone } from "./zone.ts";
+import { truncateToWidth, displayWidth } from "./text-width.ts";
+import type { ShellTimeZone } from "./zone.ts";
 
-export interface View {
+export interface OutputContext {
   readonly screen: Screen;
-  readonly format: Format;
+  readonly format: OutputFormat;
   readonly isExpanded: boolean;
-  readonly zone: Zone;
+  readonly zone: ShellTimeZone;
 }
 
 /**
@@ -31,7 +31,7 @@ export interface Column<Row> {
    */
   readonly value?: (row: Row) => Cell;
   /** Returns the text for the table format, if it differs from `value`. */
-  readonly shown?: (row: Row, zone: Zone) => string;
+  readonly shown?: (row: Row, zone: ShellTimeZone) => string;
   readonly isRight?: boolean;
   /** The minimum width, which keeps the column stable when rows arrive one at a time. */
   readonly widthMin?: number;
@@ -41,19 +41,23 @@ export interface Column<Row> {
 const CUT_WIDTH_MIN = 20;
 
 export class Table<Row> {
-  readonly #view: View;
+  readonly #view: OutputContext;
   readonly #columns: readonly Column<Row>[];
   readonly #jsonOf: (row: Row) => unknown;
   #widths: readonly number[];
   #count = 0;
 
-  constructor(view: View, columns: readonly Column<Row>[], jsonOf = (row: Row): unknown => row) {
+  constructor(
+    view: OutputContext,
+    columns: readonly Column<Row>[],
+    jsonOf = (row: Row): unknown => row,
+  ) {
     this.#view = view;
     const isForPeople = view.format === "table";
     this.#columns = columns.filter(({ value }) => isForPeople || value !== undefined);
     this.#jsonOf = jsonOf;
     this.#widths = this.#columns.map(({ name, widthMin = 0 }) => {
-      return Math.max(widthOf(safeLine(name)), widthMin);
+      return Math.max(displayWidth(safeLine(name)), widthMin);
     });
   }
 
@@ -78,15 +82,15 @@ export class Table<Row> {
   aligned(rows: readonly Row[]): string[] {
     const cells = rows.map((row) => this.#shown(row).map(safeLine));
     this.#widths = this.#widths.map((width, at) => {
-      return cells.reduce((widest, row) => Math.max(widest, widthOf(row[at] ?? "")), width);
+      return cells.reduce((widest, row) => Math.max(widest, displayWidth(row[at] ?? "")), width);
     });
-    const widths = fitted(this.#widths, this.#view.screen.columns);
+    const widths = fitWidths(this.#widths, this.#view.screen.columns);
     return cells.map((row) => this.#line(row, widths));
   }
 
   header(): string {
     const names = this.#columns.map(({ name }) => safeLine(name));
-    return this.#line(names, fitted(this.#widths, this.#view.screen.columns));
+    return this.#line(names, fitWidths(this.#widths, this.#view.screen.columns));
   }
 
   #linesOf(rows: readonly Row[]): string[] {
@@ -100,13 +104,13 @@ export class Table<Row> {
       case "csv":
         return rows.map((row) => values(row, csvCell).join(","));
       case "raw":
-        return rows.map((row) => values(row, tabCell).join("\t"));
+        return rows.map((row) => values(row, tsvCell).join("\t"));
       case "table":
         if (!isExpanded) return this.aligned(rows);
         return rows.flatMap((row, at) => {
           const cells = this.#shown(row);
           const pairs = this.#columns.map(({ name }, n) => [name, cells[n] ?? ""] as const);
-          return [`-[ ${this.#count + at + 1} ]-`, ...pairLines(pairs)];
+          return [`-[ ${this.#count + at + 1} ]-`, ...formatNameValueLines(pairs)];
         });
       default:
         return unreachable(format);
@@ -122,10 +126,10 @@ export class Table<Row> {
   #line(cells: readonly string[], widths: readonly number[]): string {
     const padded = cells.map((cell, at) => {
       const width = widths[at] ?? 0;
-      const text = cutTo(cell, width);
+      const text = truncateToWidth(cell, width);
       const isRight = this.#columns[at]?.isRight === true;
       if (!isRight && at === cells.length - 1) return text;
-      const blanks = " ".repeat(Math.max(0, width - widthOf(text)));
+      const blanks = " ".repeat(Math.max(0, width - displayWidth(text)));
       return isRight ? blanks + text : text + blanks;
     });
     return padded.join("  ").trimEnd();
@@ -136,12 +140,12 @@ export class Table<Row> {
  * Formats name-value pairs, one per line. Continuation lines are indented, so they cannot be
  * mistaken for pairs.
  */
-export function pairLines(pairs: readonly (readonly [string, string])[]): string[] {
-  const width = pairs.reduce((widest, [name]) => Math.max(widest, widthOf(safeLine(name))), 0);
+export function formatNameValueLines(pairs: readonly (readonly [string, string])[]): string[] {
+  const width = pairs.reduce((widest, [name]) => Math.max(widest, displayWidth(safeLine(name))), 0);
   return pairs.flatMap(([name, value]) => {
     return value.split(/\r?\n/).map((line, at) => {
       const head = at === 0 ? safeLine(name) : "";
-      return `${head}${" ".repeat(width - widthOf(head))}  ${safeLine(line)}`.trimEnd();
+      return `${head}${" ".repeat(width - displayWidth(head))}  ${safeLine(line)}`.trimEnd();
     });
   });
 }
@@ -154,7 +158,7 @@ export function cellText(cell: Cell, quoted: (text: string) => string): string {
 /**
  * Narrows the widest columns until a line fits the terminal. If that is not enough, the line wraps.
  */
-function fitted(widths: readonly number[], columns: number): readonly number[] {
+function fitWidths(widths: readonly number[], columns: number): readonly number[] {
   const room = columns - 2 * (widths.length - 1);
   const sumWith = (most: number): number => {
     return widths.reduce((sum, width) => sum + Math.min(width, most), 0);

@@ -1,6 +1,6 @@
 /** Formats an error as a single line, with advice if authentication failed. */
 import { toCronosError } from "../../base/errors.ts";
-import { Refusal } from "./failures.ts";
+import { ServerError } from "./failures.ts";
 import { safeLine } from "./safe-text.ts";
 
 /** The maximum length of a message, which may quote long input or stored data. */
@@ -13,5 +13,7 @@ const CHARS_MAX = 3000;
 export function failureText(error: unknown, login: string): string {
   const { message } = toCronosError(error);
   const text = message.length > CHARS_MAX ? `${message.slice(0, CHARS_MAX)}…` : message;
-  return safeLine(error instanceof Refusal && error.status === 401 ? `${text}; ${login}` : text);
+  return safeLine(
+    error instanceof ServerError && error.status === 401 ? `${text}; ${login}` : text,
+  );
 }

@@ -9,7 +9,7 @@ const wide =
   /[\u1100-\u115f\u2e80-\ua4cf\uac00-\ud7a3\uf900-\ufaff\ufe30-\ufe6f\uff00-\uff60\uffe0-\uffe6]/;
 const wideBeyond = /[\p{Emoji_Presentation}\u{20000}-\u{3fffd}]/u;
 
-export function widthOf(text: string): number {
+export function displayWidth(text: string): number {
   if (narrow.test(text)) return text.length;
   let width = 0;
   for (const char of text) width += widthOfChar(char);
@@ -17,7 +17,7 @@ export function widthOf(text: string): number {
 }
 
 /** Truncates the text to `widthMax` columns, ending it with "…" if it does not fit. */
-export function cutTo(text: string, widthMax: number): string {
+export function truncateToWidth(text: string, widthMax: number): string {
   let width = 0;
   let fitting = 0;
   for (const char of text) {

@@ -8,9 +8,9 @@ import { test } from "node:test";
 import { rounds, seeds } from "../../../test/support/torture.ts";
 import { isCronosError } from "../../base/errors.ts";
 import { splitWords } from "../../protocols/resp/parser.ts";
-import { bytesText } from "./safe-text.ts";
-import { statementOf, withoutComment } from "./statement.ts";
-import { tokensOf, typedAs } from "./tokens.ts";
+import { escapeBytes } from "./safe-text.ts";
+import { classifyLine, withoutComment } from "./statement.ts";
+import { tokenize, quoteToken } from "./tokens.ts";
 
 const lineOf = (signs: string) => fc.string({ unit: fc.constantFrom(...signs), maxLength: 24 });
 
@@ -21,8 +21,8 @@ for (const seed of seeds(1, 20)) {
     const texts = fc.array(fc.oneof(fc.string({ unit: "binary" }), lineOf(` "'\\{[]}ax`)));
     const isSame = (all: string[], bytes: Uint8Array, value: unknown): void => {
       const json = JSON.stringify([value], null, 1).replaceAll("\n", "");
-      const typed = `"${bytesText(Buffer.from(bytes)).replaceAll('"', '\\"')}"`;
-      const read = tokensOf([json, typed, ...all.map(typedAs)].join(" "));
+      const typed = `"${escapeBytes(Buffer.from(bytes)).replaceAll('"', '\\"')}"`;
+      const read = tokenize([json, typed, ...all.map(quoteToken)].join(" "));
       assert.deepEqual(
         read.map((token) => token.bytes),
         [json, bytes, ...all].map((each) => Buffer.from(each)),
@@ -34,10 +34,10 @@ for (const seed of seeds(1, 20)) {
   test(`tokensOf() agrees with the inline commands of the server, seed ${seed}`, () => {
     const agrees = (line: string): void => {
       const expected = splitWords(Buffer.from(line));
-      if (expected === undefined) assert.throws(() => tokensOf(line), isCronosError);
+      if (expected === undefined) assert.throws(() => tokenize(line), isCronosError);
       else
         assert.deepEqual(
-          tokensOf(line).map(({ bytes }) => bytes),
+          tokenize(line).map(({ bytes }) => bytes),
           expected,
         );
     };
@@ -46,10 +46,10 @@ for (const seed of seeds(1, 20)) {
 
   test(`any line is either parsed or rejected with a usage error, seed ${seed}`, () => {
     const isHandled = (line: string): void => {
-      assert.ok(statementOf(line).kind);
+      assert.ok(classifyLine(line).kind);
       assert.ok(line.startsWith(withoutComment(line)));
       try {
-        tokensOf(line);
+        tokenize(line);
       } catch (error) {
         assert.ok(isCronosError(error, "INVALID_ARGUMENT"), String(error));
       }

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { tokensOf } from "./tokens.ts";
+import { tokenize } from "./tokens.ts";
 
 const cases = [
   ["  SET a\t1 ", ["SET", "a", "1"]],
@@ -13,15 +13,15 @@ const cases = [
 for (const [line, expected] of cases) {
   test(`tokensOf() reads ${line}`, () => {
     assert.deepEqual(
-      tokensOf(line).map(({ text }) => text),
+      tokenize(line).map(({ text }) => text),
       expected,
     );
   });
 }
 
 test("tokensOf() says where a line is wrong", () => {
-  assert.throws(() => tokensOf('SET a "b'), /The quote in line 1, column 7 is not closed/);
-  assert.throws(() => tokensOf('SET "a"b'), /closing quote in line 1, column 7 must be followed/);
-  assert.throws(() => tokensOf('SET a {"b": c}'), /must be JSON: line 1, column 13 has unexpected/);
-  assert.throws(() => tokensOf("SET a {“b”: 1}"), /typographic quote/);
+  assert.throws(() => tokenize('SET a "b'), /The quote in line 1, column 7 is not closed/);
+  assert.throws(() => tokenize('SET "a"b'), /closing quote in line 1, column 7 must be followed/);
+  assert.throws(() => tokenize('SET a {"b": c}'), /must be JSON: line 1, column 13 has unexpected/);
+  assert.throws(() => tokenize("SET a {“b”: 1}"), /typographic quote/);
 });

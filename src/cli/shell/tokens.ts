@@ -10,7 +10,7 @@
 import { parseJsonFragment } from "../../base/plain-json.ts";
 import { formatLineAndColumn } from "../../base/plain-text.ts";
 import { splitWords } from "../../protocols/resp/parser.ts";
-import { wrongUse } from "./failures.ts";
+import { usageError } from "./failures.ts";
 
 export interface Token {
   readonly bytes: Buffer;
@@ -27,7 +27,7 @@ const blanks = " \t\n\v\f\r\0";
 const jsonBegin = /^(?:\[\s*)*(?:\{\s*|\[\s*)["“]/;
 
 /** Splits a line into tokens. Throws INVALID_ARGUMENT for invalid quoting or JSON. */
-export function tokensOf(line: string): Token[] {
+export function tokenize(line: string): Token[] {
   const tokens: Token[] = [];
   for (let at = 0; at < line.length; at++) {
     if (blanks.includes(line.charAt(at))) continue;
@@ -36,7 +36,7 @@ export function tokensOf(line: string): Token[] {
     const [bytes] =
       json === undefined ? (splitWords(Buffer.from(typed)) ?? []) : [Buffer.from(json)];
     if (bytes === undefined)
-      throw wrongUse(`The quote in ${formatLineAndColumn(line, at)} is not closed`);
+      throw usageError(`The quote in ${formatLineAndColumn(line, at)} is not closed`);
     tokens.push({ bytes, text: bytes.toString(), isQuoted: /^["']/.test(typed) });
     at += typed.length;
   }
@@ -46,12 +46,12 @@ export function tokensOf(line: string): Token[] {
 /**
  * Creates a token from a command-line argument, whose quotes the user's shell has already removed.
  */
-export function tokenOf(text: string): Token {
+export function tokenFromArgument(text: string): Token {
   return { bytes: Buffer.from(text), text, isQuoted: false };
 }
 
 /** Quotes the text if necessary, so that it parses as a single token. */
-export function typedAs(text: string): string {
+export function quoteToken(text: string): string {
   return /^[^\s\p{Cc}"'{[]+$/u.test(text) ? text : `"${text.replaceAll(/["\\]/g, "\\$&")}"`;
 }
 
@@ -63,7 +63,7 @@ function endOfToken(line: string, from: number): number {
     const end = endOfQuote(line, at);
     if (end >= line.length || blanks.includes(line.charAt(end))) return end;
     const place = formatLineAndColumn(line, end - 1);
-    throw wrongUse(`The closing quote in ${place} must be followed by a blank`);
+    throw usageError(`The closing quote in ${place} must be followed by a blank`);
   }
   return line.length;
 }

@@ -1,17 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { typedDuration, typedTime } from "./typed-time.ts";
-import { Zone } from "./zone.ts";
+import { parseUserDuration, parseUserTime } from "./typed-time.ts";
+import { ShellTimeZone } from "./zone.ts";
 
-const zone = new Zone("Europe/Berlin");
+const zone = new ShellTimeZone("Europe/Berlin");
 /** A Saturday; in the following night the clocks go from 2:00 to 3:00. */
 const now = Date.parse("2030-03-30T12:00:00+01:00");
 
-test("typedDuration() parses units, and rejects a number without a unit", () => {
+test("parseUserDuration() parses units, and rejects a number without a unit", () => {
   const texts = ["90s", "1h30m", "1h 30m", "2 Hours", "1.5d", "2w", "5ms"];
-  assert.deepEqual(texts.map(typedDuration), [9e4, 54e5, 54e5, 72e5, 1296e5, 12_096e5, 5]);
+  assert.deepEqual(texts.map(parseUserDuration), [9e4, 54e5, 54e5, 72e5, 1296e5, 12_096e5, 5]);
   for (const text of ["", "5", "h", "-1h", "1x", "1h 2", "1M", "1e3s", `${"9".repeat(20)}d`]) {
-    assert.equal(typedDuration(text), undefined, text);
+    assert.equal(parseUserDuration(text), undefined, text);
   }
 });
 
@@ -36,7 +36,7 @@ const cases = [
 
 for (const [text, expected] of cases) {
   test(`typedTime() reads ${text}`, () => {
-    assert.equal(typedTime(text, { now, zone, isAhead: true }), Date.parse(expected));
+    assert.equal(parseUserTime(text, { now, zone, isAhead: true }), Date.parse(expected));
   });
 }
 
@@ -53,16 +53,16 @@ test("typedTime() rejects ambiguous input", () => {
     "soon",
   ];
   for (const text of [...wrong, "1969-12-30", "tomorrow 25:00", ""]) {
-    assert.equal(typedTime(text, { now, zone, isAhead: true }), undefined, text);
+    assert.equal(parseUserTime(text, { now, zone, isAhead: true }), undefined, text);
   }
   const inRange = { now, zone, isAhead: false };
-  assert.equal(typedTime("9:00", inRange), Date.parse("2030-03-30T09:00+01:00"));
-  assert.equal(typedTime("monday", inRange), undefined);
+  assert.equal(parseUserTime("9:00", inRange), Date.parse("2030-03-30T09:00+01:00"));
+  assert.equal(parseUserTime("monday", inRange), undefined);
 });
 
-test("Zone.named() accepts city names but not abbreviations", () => {
-  assert.equal(Zone.named("new york").name, "America/New_York");
-  assert.equal(Zone.named("utc").town, "UTC");
-  assert.throws(() => Zone.named("Berln"), /did you mean Berlin\?/);
-  assert.throws(() => Zone.named("BST"), /Invalid zone BST/);
+test("ShellTimeZone.named() accepts city names but not abbreviations", () => {
+  assert.equal(ShellTimeZone.named("new york").name, "America/New_York");
+  assert.equal(ShellTimeZone.named("utc").town, "UTC");
+  assert.throws(() => ShellTimeZone.named("Berln"), /did you mean Berlin\?/);
+  assert.throws(() => ShellTimeZone.named("BST"), /Invalid zone BST/);
 });

@@ -8,7 +8,7 @@
  * Ambiguous input, such as 1/2/2030 or a number without a unit, is rejected.
  */
 import { DAY_MS } from "../../base/calendar.ts";
-import type { Zone } from "./zone.ts";
+import type { ShellTimeZone } from "./zone.ts";
 
 /** The last moment of the year 9999: RFC 3339 ends there. */
 export const TIME_MAX = 253_402_300_799_999;
@@ -30,15 +30,15 @@ const dayAndRest = /^(\d{4}-\d\d-\d\d|[a-z]+)(?:(?: |(?<=\d)t)(.+))?$/;
 const clock = /^(\d\d?)(?::(\d\d)(?::(\d\d)(\.\d{1,9})?)?)? ?([ap]m)?$/;
 const withOffset = /^(.*?:\d\d(?:\.\d+)?) ?(?:z|utc|([+-])([01]\d|2[0-3]):?([0-5]\d))$/;
 
-export interface TimeSetting {
+export interface TimeParseOptions {
   readonly now: number;
-  readonly zone: Zone;
+  readonly zone: ShellTimeZone;
   /** If true, a time without a date means its next occurrence. Otherwise it means today. */
   readonly isAhead: boolean;
 }
 
 /** Returns the duration in milliseconds, or undefined if the text is not a duration. */
-export function typedDuration(text: string): number | undefined {
+export function parseUserDuration(text: string): number | undefined {
   if (text.length > TEXT_CHARS_MAX) return undefined;
   // Reject an upper-case M instead of reading it as minutes, because 1M is a month in InfluxQL.
   if (/\dM\b/.test(text)) return undefined;
@@ -53,7 +53,7 @@ export function typedDuration(text: string): number | undefined {
 }
 
 /** Returns the time in Unix milliseconds, or undefined if the text is not a time. */
-export function typedTime(text: string, setting: TimeSetting): number | undefined {
+export function parseUserTime(text: string, setting: TimeParseOptions): number | undefined {
   if (text.length > TEXT_CHARS_MAX) return undefined;
   const given = text.trim().replaceAll(/\s+/g, " ");
   const time = relativeTime(given, setting.now) ?? calendarTime(given.toLowerCase(), setting);
@@ -72,8 +72,8 @@ export function continuesTime(last: string, word: string): boolean {
   if (/^[+-]?[\d.:]+$/.test(before)) {
     return unitOf(next) !== undefined || /^(?:[ap]m|utc|[+-]\d\d:?\d\d)$/.test(next);
   }
-  const isDuration = typedDuration(before.replace(/^[+-]/, "")) ?? unitOf(before);
-  return isDuration !== undefined && (next === "ago" || typedDuration(next) !== undefined);
+  const isDuration = parseUserDuration(before.replace(/^[+-]/, "")) ?? unitOf(before);
+  return isDuration !== undefined && (next === "ago" || parseUserDuration(next) !== undefined);
 }
 
 function unitOf(name: string): number | undefined {
@@ -85,11 +85,11 @@ function relativeTime(text: string, now: number): number | undefined {
   // A ten-digit number would be Unix seconds, which the server does not accept either.
   if (/^\d{12,15}$/.test(text)) return Number(text);
   const [, sign, signed, past] = /^(?:([+-])(.+)|(.+) ago)$/i.exec(text) ?? [];
-  const duration = typedDuration(signed ?? past ?? "");
+  const duration = parseUserDuration(signed ?? past ?? "");
   return duration === undefined ? undefined : now + (sign === "+" ? duration : -duration);
 }
 
-function calendarTime(text: string, { now, zone, isAhead }: TimeSetting): number | undefined {
+function calendarTime(text: string, { now, zone, isAhead }: TimeParseOptions): number | undefined {
   const [, local, sign, hours = 0, minutes = 0] = withOffset.exec(text) ?? [];
   const offset = (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
   const timeOf = (wall: number): number =>

@@ -1,20 +1,20 @@
 /** Polls the server for results that are not ready, and reconnects interrupted streams. */
 import { setTimeout as sleep } from "node:timers/promises";
-import { NoConnection } from "../no-connection.ts";
-import { Refusal } from "./failures.ts";
-import type { Run } from "./session.ts";
+import { ConnectionError } from "../no-connection.ts";
+import { ServerError } from "./failures.ts";
+import type { CommandContext } from "./session.ts";
 
 const POLL_MS = 100;
 const PAUSE_MS_MAX = 2000;
 /** How long to keep reconnecting. It is long enough for a restart or a failover. */
-const AWAY_MS_MAX = 60_000;
+const RECONNECT_MS_MAX = 60_000;
 
 /**
  * Repeats `ask` until its response is final. `progressOf` returns the progress text, or undefined
  * for a final response.
  */
-export async function polled<Answer>(
-  { screen, signal }: Run,
+export async function pollUntilComplete<Answer>(
+  { screen, signal }: CommandContext,
   ask: () => Promise<Answer>,
   progressOf: (answer: Answer) => string | undefined,
 ): Promise<Answer> {
@@ -27,21 +27,25 @@ export async function polled<Answer>(
   }
 }
 
-export function whileCounting({ complete }: { readonly complete: boolean }): string | undefined {
+export function countingProgressText({
+  complete,
+}: {
+  readonly complete: boolean;
+}): string | undefined {
   return complete ? undefined : "The server is still counting";
 }
 
 /** Returns true if the server is unreachable, starting or shutting down. */
-export function isAway(error: unknown): error is Error {
-  return error instanceof NoConnection || (error instanceof Refusal && error.status > 501);
+export function isServerUnavailable(error: unknown): error is Error {
+  return error instanceof ConnectionError || (error instanceof ServerError && error.status > 501);
 }
 
 /**
  * Runs `follow`, which reads a stream, and restarts it whenever the connection is lost. `follow`
  * must call `begun` once it is connected. Errors before the first connection are not retried.
  */
-export async function reconnecting(
-  { screen, signal }: Run,
+export async function withReconnect(
+  { screen, signal }: CommandContext,
   follow: (begun: () => void) => Promise<void>,
 ): Promise<void> {
   const link: { hasBegun: boolean; lostAt?: number | undefined } = { hasBegun: false };
@@ -55,18 +59,21 @@ export async function reconnecting(
     try {
       return await follow(begun);
     } catch (error) {
-      if (!link.hasBegun || !isAway(error) || signal.aborted) throw error;
+      if (!link.hasBegun || !isServerUnavailable(error) || signal.aborted) throw error;
       if (link.lostAt === undefined) screen.note(`${error.message}; trying again`);
       link.lostAt ??= performance.now();
       const awayMs = performance.now() - link.lostAt;
-      if (awayMs > AWAY_MS_MAX) throw error;
+      if (awayMs > RECONNECT_MS_MAX) throw error;
       await sleep(Math.min(POLL_MS + awayMs / 2, PAUSE_MS_MAX), undefined, { signal });
     }
   }
 }
 
 /** Waits for a command that runs indefinitely, and treats Ctrl-C as its normal end. */
-export async function untilInterrupted(run: Run, following: Promise<void>): Promise<void> {
+export async function untilInterrupted(
+  run: CommandContext,
+  following: Promise<void>,
+): Promise<void> {
   try {
     await following;
   } catch (error) {

@@ -4,10 +4,10 @@
  * loaded at every program start, so the implementations in words/ are imported lazily.
  */
 import { limitNames } from "../../engine/limits/limit-names.ts";
-import type { WordAction } from "./arguments.ts";
+import type { BuiltinAction } from "./arguments.ts";
 import type { ParameterName } from "./parameters.ts";
 
-export interface Word {
+export interface BuiltinCommand {
   readonly name: string;
   readonly summary: string;
   /**
@@ -26,13 +26,13 @@ export interface Word {
    */
   readonly isChange?: true;
   readonly example: string;
-  load(): Promise<WordAction>;
+  load(): Promise<BuiltinAction>;
 }
 
 const content = ["prefix", "text"] as const;
 const range = ["from", "to", "next", "last"] as const;
-const ofEvents = [...content, "state", ...range] as const;
-const ofLetters = ["id", "error", ...content, "from", "to", "last"] as const;
+const eventFilters = [...content, "state", ...range] as const;
+const deadLetterFilters = ["id", "error", ...content, "from", "to", "last"] as const;
 const taskOptions = ["in", "at", "rate", "limit", "count"] as const;
 
 const lists = () => import("./words/lists.ts");
@@ -43,7 +43,7 @@ const pauses = () => import("./words/pauses.ts");
 const results = () => import("./words/results.ts");
 const workflows = () => import("./words/workflows.ts");
 
-export const words: readonly Word[] = [
+export const builtinCommands: readonly BuiltinCommand[] = [
   {
     name: "status",
     summary: "Report anything that needs attention",
@@ -125,7 +125,7 @@ export const words: readonly Word[] = [
     name: "find",
     summary: "Search events in any state",
     places: ["topic?"],
-    clauses: ["id", ...ofEvents, "group", "order", "limit"],
+    clauses: ["id", ...eventFilters, "group", "order", "limit"],
     hasTags: true,
     example: "find emails text refund region=eu last 2d",
     load: async () => (await searches()).find,
@@ -175,7 +175,7 @@ export const words: readonly Word[] = [
     name: "dead",
     summary: "List dead letters or count them by error",
     places: ["topic?", "group?"],
-    clauses: ["by", ...ofLetters, "order", "limit"],
+    clauses: ["by", ...deadLetterFilters, "order", "limit"],
     hasTags: true,
     example: "dead emails by error",
     load: async () => (await searches()).dead,
@@ -184,7 +184,7 @@ export const words: readonly Word[] = [
     name: "retry",
     summary: "Deliver dead letters again",
     places: ["topic", "group?"],
-    clauses: [...ofLetters, "all", ...taskOptions],
+    clauses: [...deadLetterFilters, "all", ...taskOptions],
     hasTags: true,
     isChange: true,
     example: 'retry emails mailer error "*SMTP*" at 18:00 rate 10/s',
@@ -194,7 +194,7 @@ export const words: readonly Word[] = [
     name: "purge",
     summary: "Delete dead letters",
     places: ["topic", "group?"],
-    clauses: [...ofLetters, "all", ...taskOptions],
+    clauses: [...deadLetterFilters, "all", ...taskOptions],
     hasTags: true,
     isChange: true,
     example: "purge emails to 7d ago",
@@ -204,7 +204,7 @@ export const words: readonly Word[] = [
     name: "cancel",
     summary: "Cancel unfinished events",
     places: ["topic", "id?"],
-    clauses: [...ofEvents, "all", ...taskOptions],
+    clauses: [...eventFilters, "all", ...taskOptions],
     hasTags: true,
     isChange: true,
     example: "cancel emails prefix welcome-",
@@ -214,7 +214,7 @@ export const words: readonly Word[] = [
     name: "move",
     summary: "Change the due time of events",
     places: ["topic", "id?"],
-    clauses: [...ofEvents, "all", ...taskOptions],
+    clauses: [...eventFilters, "all", ...taskOptions],
     hasTags: true,
     isChange: true,
     example: "move emails region=eu at tomorrow 9:00",
@@ -330,6 +330,6 @@ export const words: readonly Word[] = [
   },
 ];
 
-export function wordNamed(name: string): Word | undefined {
-  return words.find((word) => word.name === name);
+export function findBuiltinCommand(name: string): BuiltinCommand | undefined {
+  return builtinCommands.find((word) => word.name === name);
 }

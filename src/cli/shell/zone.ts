@@ -7,9 +7,9 @@ import { DAY_MS } from "../../base/calendar.ts";
 import { nearestName } from "../../base/nearest-name.ts";
 import { findTimeZone, localTimeToInstant, cityOfTimeZone } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
-import { suggestion, wrongUse } from "./failures.ts";
+import { suggestionSuffix, usageError } from "./failures.ts";
 
-export class Zone {
+export class ShellTimeZone {
   #name: string | undefined;
   #rules: TimeZone | undefined;
 
@@ -22,7 +22,7 @@ export class Zone {
    * Finds a zone by name or city, such as "Europe/Berlin", "new york" or "UTC". Throws
    * INVALID_ARGUMENT if it is unknown.
    */
-  static named(text: string): Zone {
+  static named(text: string): ShellTimeZone {
     const given = text.trim().replaceAll(" ", "_");
     const zones = Intl.supportedValuesOf("timeZone");
     const found = zones.find((zone) => {
@@ -30,12 +30,12 @@ export class Zone {
         (name) => name.toLowerCase() === given.toLowerCase(),
       );
     });
-    if (found !== undefined) return new Zone(found);
-    if (/^(?:utc|gmt|z)$/i.test(given)) return new Zone("UTC");
+    if (found !== undefined) return new ShellTimeZone(found);
+    if (/^(?:utc|gmt|z)$/i.test(given)) return new ShellTimeZone("UTC");
     // Abbreviations are rejected because they mislead: BST resolves to Bangladesh, not Britain.
-    if (given.includes("/") && findTimeZone(given) !== undefined) return new Zone(given);
-    const meant = suggestion(nearestName(cityOfTimeZone(given), zones.map(cityOfTimeZone)));
-    throw wrongUse(
+    if (given.includes("/") && findTimeZone(given) !== undefined) return new ShellTimeZone(given);
+    const meant = suggestionSuffix(nearestName(cityOfTimeZone(given), zones.map(cityOfTimeZone)));
+    throw usageError(
       `Invalid zone ${text}: expected one such as Europe/Berlin, Tokyo or UTC${meant}`,
     );
   }

@@ -5,7 +5,7 @@
  */
 import { readdir, stat } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import { hasCommands } from "./rdb-bytes.ts";
+import { appendOnlyFileError } from "./rdb-bytes.ts";
 import { readRdb } from "./read-rdb.ts";
 import { sourceBytes } from "./source-bytes.ts";
 
@@ -13,20 +13,20 @@ import { sourceBytes } from "./source-bytes.ts";
  * Returns the path of the dump to read. Throws INVALID_ARGUMENT if the source includes logged
  * commands.
  */
-export async function dumpOf(source: string): Promise<string> {
+export async function checkedRdbPath(source: string): Promise<string> {
   const found = source === "-" ? undefined : await stat(source).catch(() => undefined);
   if (found?.isDirectory() === true) {
     const names = await readdir(source);
     const isAppendOnly = names.some((name) => /\.manifest$|^appendonly/.test(name));
-    if (isAppendOnly) throw hasCommands();
+    if (isAppendOnly) throw appendOnlyFileError();
   }
   // A pipe cannot be checked in advance, so readRdb() fails later when it reaches the commands.
   if (found?.isFile() !== true) return source;
-  if (source.endsWith(".manifest")) throw hasCommands();
+  if (source.endsWith(".manifest")) throw appendOnlyFileError();
   const [, stem] = /^(.+)\.\d+\.base\.rdb$/.exec(basename(source)) ?? [];
   for (const name of stem === undefined ? [] : await readdir(dirname(source))) {
     if (!name.startsWith(`${stem}.`) || !name.endsWith(".incr.aof")) continue;
-    if ((await stat(join(dirname(source), name))).size > 0) throw hasCommands();
+    if ((await stat(join(dirname(source), name))).size > 0) throw appendOnlyFileError();
   }
   if (await isPreamble(source)) {
     // No database matches -1, so the first next() scans the whole file.

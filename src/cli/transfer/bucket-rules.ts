@@ -4,10 +4,10 @@ import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import type { DocumentRules } from "./document-rules.ts";
-import type { ServerLink } from "./server-link.ts";
-import { parseStored } from "./stored-json.ts";
+import type { TransferHttpClient } from "./server-link.ts";
+import { parseStoredDocument } from "./stored-json.ts";
 import type { TransferTally } from "./transfer-tally.ts";
-import { noteUnchecked } from "./unchecked-limits.ts";
+import { noteUncheckedRules } from "./unchecked-limits.ts";
 
 export function bucketPath(bucket: string): string {
   return `/api/v1/buckets/${encodeURIComponent(bucket)}`;
@@ -15,7 +15,7 @@ export function bucketPath(bucket: string): string {
 
 /** Returns the bucket's rules, or undefined if it does not exist or the user may not read it. */
 export async function bucketRules(
-  link: ServerLink,
+  link: TransferHttpClient,
   { bucket, namespace }: { readonly bucket: string; readonly namespace?: string | undefined },
   tally: TransferTally,
 ): Promise<DocumentRules | undefined> {
@@ -24,7 +24,7 @@ export async function bucketRules(
   const answer = await link.ask(path, { query });
   const text = await answer.text();
   if (answer.status === 403) {
-    noteUnchecked(tally, ["existing _ids, unique indexes and validators (no access)"]);
+    noteUncheckedRules(tally, ["existing _ids, unique indexes and validators (no access)"]);
   }
   if (answer.status === 403 || answer.status === 404) return undefined;
   if (!answer.ok) throw link.refusal(answer.status, text);
@@ -40,7 +40,7 @@ export async function bucketRules(
       body: "{}",
     };
     for await (const line of link.lines(`${path}/find`, request)) {
-      if (line !== "") yield encodeDocument(parseStored(line));
+      if (line !== "") yield encodeDocument(parseStoredDocument(line));
     }
   }
   // The module is imported lazily because it loads the query language, which only a dry run needs.

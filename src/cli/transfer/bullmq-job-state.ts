@@ -3,7 +3,7 @@
  * import cannot preserve.
  */
 import { META_BYTES_MAX, PRIORITY_MAX } from "../../models/events/messages/event-error.ts";
-import { counted } from "./counted.ts";
+import { pluralize } from "./counted.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespLink } from "./resp-link.ts";
 
@@ -20,7 +20,7 @@ const lossTexts = {
 
 type Loss = keyof typeof lossTexts;
 
-export class JobLosses {
+export class BullmqLossCounter {
   readonly #counts = new Map<string, number>();
 
   add(job: Readonly<Record<Loss, boolean>>): void {
@@ -33,7 +33,7 @@ export class JobLosses {
     return Object.entries(lossTexts).flatMap(([loss, text]) => {
       const count = this.#counts.get(loss);
       if (count === undefined) return [];
-      return text.replace("JOBS", () => `${counted(count, "jobs")} of ${topic}`);
+      return text.replace("JOBS", () => `${pluralize(count, "jobs")} of ${topic}`);
     });
   }
 }
@@ -49,7 +49,7 @@ export interface JobState {
 }
 
 /** Returns the state of each job. `jobs` are the Redis keys of the job hashes. */
-export async function statesOf(from: RespLink, jobs: readonly string[]): Promise<JobState[]> {
+export async function readJobStates(from: RespLink, jobs: readonly string[]): Promise<JobState[]> {
   const replies = await from.run(
     jobs.flatMap((key) => [
       ["EXISTS", `${key}:processed`, `${key}:failed`],

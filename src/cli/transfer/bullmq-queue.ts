@@ -4,7 +4,7 @@
  * priority. A scheduler is added with the job for its next run, and the worker that takes that job
  * schedules the following run. The `marker` key wakes the workers.
  */
-import { SCORES_PER_MS } from "./import-bullmq.ts";
+import { DELAYED_SCORES_PER_MS } from "./import-bullmq.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespCommand, RespLink } from "./resp-link.ts";
 
@@ -17,13 +17,13 @@ import type { RespCommand, RespLink } from "./resp-link.ts";
  */
 const addScript = `
 if redis.call("EXISTS", KEYS[5] or KEYS[1]) == 1 then return 0 end
-local low = ARGV[2] * ${SCORES_PER_MS}
-local high = low + ${SCORES_PER_MS - 1}
+local low = ARGV[2] * ${DELAYED_SCORES_PER_MS}
+local high = low + ${DELAYED_SCORES_PER_MS - 1}
 local last = redis.call("ZREVRANGEBYSCORE", KEYS[2], high, low, "WITHSCORES", "LIMIT", 0, 1)[2]
 redis.call("HSET", KEYS[1], unpack(cjson.decode(ARGV[3])))
 redis.call("ZADD", KEYS[2], last and math.min(last + 1, high) or low, ARGV[1])
 local first = redis.call("ZRANGE", KEYS[2], 0, 0, "WITHSCORES")[2]
-redis.call("ZADD", KEYS[3], math.floor(first / ${SCORES_PER_MS}), "1")
+redis.call("ZADD", KEYS[3], math.floor(first / ${DELAYED_SCORES_PER_MS}), "1")
 redis.call("HSETNX", KEYS[4], "opts.maxLenEvents", 10000)
 if KEYS[5] then
   redis.call("HSET", KEYS[5], unpack(cjson.decode(ARGV[5])))
@@ -64,7 +64,7 @@ export interface RepeatOptions {
 }
 
 /** True if the job was added, false if it already existed, or the error message from Redis. */
-export type Added = boolean | string;
+export type AddJobResult = boolean | string;
 
 export class BullmqQueue {
   /** The options `attempts` and `backoff` of the jobs that are added. */
@@ -95,7 +95,7 @@ export class BullmqQueue {
     return replies.map((reply) => (Buffer.isBuffer(reply) ? reply.toString() : undefined));
   }
 
-  addJobs(jobs: readonly BullJob[]): Promise<Added[]> {
+  addJobs(jobs: readonly BullJob[]): Promise<AddJobResult[]> {
     return this.#run(
       jobs.map((job) => {
         const fields = jobFields(job, this.retries);
@@ -105,7 +105,7 @@ export class BullmqQueue {
   }
 
   /** Adds a scheduler. `next` is the job for its next run, and `next.id` is the scheduler's id. */
-  async addScheduler(next: BullJob, repeat: RepeatOptions): Promise<Added> {
+  async addScheduler(next: BullJob, repeat: RepeatOptions): Promise<AddJobResult> {
     const { id, name, data, priority, at } = next;
     const job = { ...next, id: `repeat:${id}:${at}` };
     const options = { repeat: { ...repeat, count: 1 }, repeatJobKey: id, prevMillis: at };
@@ -122,7 +122,7 @@ export class BullmqQueue {
     return [id, "delayed", "marker", "meta"].map((name) => `${this.#keys}${name}`);
   }
 
-  async #run(commands: readonly RespCommand[]): Promise<Added[]> {
+  async #run(commands: readonly RespCommand[]): Promise<AddJobResult[]> {
     const replies = await this.#link.run(commands);
     return replies.map((reply) => (reply instanceof RespError ? reply.message : reply === 1));
   }

@@ -3,8 +3,8 @@
  * CronosDB per topic, so the most common options are used and jobs that differ are reported.
  */
 import type { JobOptions } from "./bullmq-schedule.ts";
-import type { Retries } from "./bullmq-target.ts";
-import { counted } from "./counted.ts";
+import type { TopicRetrySettings } from "./bullmq-target.ts";
+import { pluralize } from "./counted.ts";
 
 /** The upper limits of a topic's retry settings. */
 const ATTEMPTS_MAX = 1_000_000;
@@ -36,22 +36,22 @@ export class JobRetries {
     if (isExponential) increment(this.#exponentialDelays, delay);
   }
 
-  mostCommon(): Retries {
+  mostCommon(): TopicRetrySettings {
     const maxAttempts = Math.min(mostCommon(this.#attempts) ?? 1, ATTEMPTS_MAX);
     if (maxAttempts === 1) return { maxAttempts };
     return { maxAttempts, retryBackoffMs: Math.min(mostCommon(this.#delays) ?? 0, BACKOFF_MS_MAX) };
   }
 
   /** Returns summary lines that compare the jobs' options with the topic's actual settings. */
-  notes(topic: string, { maxAttempts, retryBackoffMs = 0 }: Retries): string[] {
+  notes(topic: string, { maxAttempts, retryBackoffMs = 0 }: TopicRetrySettings): string[] {
     const start = `Topic ${topic} has maxAttempts ${maxAttempts}`;
     const others = [...this.#attempts].filter(([attempts]) => attempts !== maxAttempts);
     const notes = others.map(([attempts, count]) => {
-      return `${start}: ${counted(count, "jobs")} had attempts ${attempts}`;
+      return `${start}: ${pluralize(count, "jobs")} had attempts ${attempts}`;
     });
     if (maxAttempts === 1) return notes;
     const changed = this.#retrying - (this.#exponentialDelays.get(retryBackoffMs) ?? 0);
-    const loss = changed === 0 ? "" : `: ${counted(changed, "jobs")} had another backoff`;
+    const loss = changed === 0 ? "" : `: ${pluralize(changed, "jobs")} had another backoff`;
     return [`${start} and an exponential backoff from ${retryBackoffMs} ms${loss}`, ...notes];
   }
 }

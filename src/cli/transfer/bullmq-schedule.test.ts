@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { previewInstants } from "../../models/events/schedules/cron.ts";
-import { ruleOf } from "./bullmq-schedule.ts";
+import { repeatableToCronRule } from "./bullmq-schedule.ts";
 
 const next = Date.UTC(2100, 0, 1);
 
@@ -9,12 +9,19 @@ const next = Date.UTC(2100, 0, 1);
 function minutesOf(repeat: object, isNextTaken = false): number[] {
   const job = new Map([["opts", JSON.stringify({ repeat })]]);
   const own = new Map<string, string>();
-  const found = ruleOf({ own, job, next, isNextTaken, isBefore6: true, timeZone: "UTC" });
+  const found = repeatableToCronRule({
+    own,
+    job,
+    next,
+    isNextTaken,
+    isBefore6: true,
+    timeZone: "UTC",
+  });
   assert.ok(typeof found === "object", String(found));
   return previewInstants(found.rule, { count: 9, from: 0 }).map((at) => (at - next) / 60_000);
 }
 
-test("ruleOf() keeps the start and the remaining runs of a repeatable job", () => {
+test("repeatableToCronRule() keeps the start and the remaining runs of a repeatable job", () => {
   const rest = { startDate: next - 1, limit: 4, count: 2 };
   assert.deepEqual(minutesOf({ pattern: "0 0/5 * * * *", ...rest }), [0, 5, 10]);
   assert.deepEqual(minutesOf({ pattern: "@minutely", ...rest }, true), [1, 2]);
@@ -22,15 +29,15 @@ test("ruleOf() keeps the start and the remaining runs of a repeatable job", () =
   assert.deepEqual(minutesOf({ every: 120_000, endDate: next + 120_000 }), [0, 2]);
 });
 
-test("ruleOf() keeps a run that BullMQ has added after the end date", () => {
+test("repeatableToCronRule() keeps a run that BullMQ has added after the end date", () => {
   assert.deepEqual(minutesOf({ every: 120_000, endDate: next - 1 }), [0]);
 });
 
-test("ruleOf() finds the time zone of a pattern without tz", () => {
+test("repeatableToCronRule() finds the time zone of a pattern without tz", () => {
   const ruleWith = (repeat: object, timeZone?: string): string => {
     const job = new Map([["opts", JSON.stringify({ repeat })]]);
     const facts = { own: new Map(), job, next, isNextTaken: false, isBefore6: true };
-    return JSON.stringify(ruleOf({ ...facts, timeZone }));
+    return JSON.stringify(repeatableToCronRule({ ...facts, timeZone }));
   };
   const nine = { pattern: "0 9 * * *" };
   const midnight = { pattern: "0 0 * * *" };

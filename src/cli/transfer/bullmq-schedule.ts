@@ -12,12 +12,12 @@ import type { CronRule } from "../../models/events/schedules/cron.ts";
 import { parseIntervalRule } from "../../models/events/schedules/every-line.ts";
 import { NAME_CHARACTERS_MAX } from "../../models/events/schedules/schedule.ts";
 import { cronOfPattern } from "./bullmq-pattern.ts";
-import { counted } from "./counted.ts";
+import { pluralize } from "./counted.ts";
 
 /** The maximum number of runs that are computed to convert a pattern's run limit to an end time. */
 const LIMIT_MAX = 10_000;
 
-export type Fields = ReadonlyMap<string, string>;
+export type RedisHashFields = ReadonlyMap<string, string>;
 
 export interface JobOptions {
   readonly attempts?: number;
@@ -26,10 +26,10 @@ export interface JobOptions {
   readonly repeat?: Readonly<Record<string, string | number | boolean | null>>;
 }
 
-export interface Repeater {
-  readonly own: Fields;
+export interface BullmqRepeatable {
+  readonly own: RedisHashFields;
   /** The job of the next run. */
-  readonly job: Fields | undefined;
+  readonly job: RedisHashFields | undefined;
   /** The time of the next run, in Unix milliseconds. */
   readonly next: number;
   /** True if the next run's job is imported as an event, so the schedule must start after it. */
@@ -42,13 +42,13 @@ export interface Repeater {
   readonly imported?: CronRule | undefined;
 }
 
-export function optionsOf(fields: Fields | undefined): JobOptions {
+export function parseJobOptions(fields: RedisHashFields | undefined): JobOptions {
   return tryOrUndefined(() => JSON.parse(fields?.get("opts") ?? "{}") as JobOptions | null) ?? {};
 }
 
 /** The time between the planned run of a `{ repeat: { every } }` job and its due time. */
-export function offsetOf(own: Fields, job: Fields | undefined): number {
-  const { repeat = {} } = optionsOf(job);
+export function repeatOffsetMs(own: RedisHashFields, job: RedisHashFields | undefined): number {
+  const { repeat = {} } = parseJobOptions(job);
   const get = (name: string) => own.get(name) ?? repeat[name];
   const hasPattern = Boolean(get("pattern") ?? get("cron"));
   return hasPattern || own.has("ic") ? 0 : Number(get("offset") ?? 0);
@@ -63,7 +63,9 @@ export function scheduleName(key: string): string {
  * Returns the cron rule with a note on any assumptions, a message if conversion is impossible, or
  * undefined if no runs remain.
  */
-export function ruleOf(repeater: Repeater): { rule: CronRule; note: string } | string | undefined {
+export function repeatableToCronRule(
+  repeater: BullmqRepeatable,
+): { rule: CronRule; note: string } | string | undefined {
   try {
     return checkedRule(repeater);
   } catch (error) {
@@ -72,9 +74,9 @@ export function ruleOf(repeater: Repeater): { rule: CronRule; note: string } | s
   }
 }
 
-function checkedRule(repeater: Repeater): ReturnType<typeof ruleOf> {
+function checkedRule(repeater: BullmqRepeatable): ReturnType<typeof repeatableToCronRule> {
   const { own, job, next, isNextTaken } = repeater;
-  const { repeat = {} } = optionsOf(job);
+  const { repeat = {} } = parseJobOptions(job);
   const get = (name: string) => own.get(name) ?? repeat[name]?.toString();
   const pattern = get("pattern") ?? get("cron");
   const every = Number(get("every"));
@@ -92,7 +94,7 @@ function checkedRule(repeater: Repeater): ReturnType<typeof ruleOf> {
   if (timeZone === undefined) {
     return "it has no tz, and its next run fits neither local time nor UTC: pass --time-zone";
   }
-  const offset = offsetOf(own, job);
+  const offset = repeatOffsetMs(own, job);
   // BullMQ adds a run when the one before it starts, so a postponed job skips the runs before it.
   const lateMs = Math.max(0, (repeater.movedTo ?? 0) - next - offset);
   const gapMs = pattern === undefined ? (Math.floor(lateMs / every) + 1) * every : lateMs + 1;
@@ -110,7 +112,7 @@ function checkedRule(repeater: Repeater): ReturnType<typeof ruleOf> {
   const endAt = isNextTaken || job === undefined ? end : Math.max(end, next + offset + 1);
   if (endAt <= (startAt ?? 0) || (isNextTaken && left <= 0)) return undefined;
   const isOff = pattern !== undefined && next % 1000 === 0 && !hasRunAt({ cron, timeZone }, next);
-  const limit = counted(Number(get("limit")), "runs");
+  const limit = pluralize(Number(get("limit")), "runs");
   const note =
     (tz === undefined ? `, without tz: runs in ${timeZone} (--time-zone)` : "") +
     (isOff ? `, its next run in BullMQ (${new Date(next).toISOString()}) does not fit` : "") +
@@ -122,7 +124,7 @@ function checkedRule(repeater: Repeater): ReturnType<typeof ruleOf> {
 function lastRun(
   rule: CronRule,
   { after, left }: { readonly after: number; readonly left: number },
-  { imported, next }: Repeater,
+  { imported, next }: BullmqRepeatable,
 ): number {
   if (left === Infinity) return Infinity;
   const now = Date.now();

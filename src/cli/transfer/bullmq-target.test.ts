@@ -4,9 +4,9 @@ import { freePort } from "../../../test/support/real-server.ts";
 import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 import { BullmqTarget } from "./bullmq-target.ts";
-import type { TransferGiven } from "./transfer-options.ts";
+import type { TransferFlags } from "./transfer-options.ts";
 
-function publish(given: TransferGiven, payloads: readonly string[]): Promise<string> {
+function publish(given: TransferFlags, payloads: readonly string[]): Promise<string> {
   return summaryOf(async (tally) => {
     const target = new BullmqTarget(given, tally);
     await target.openTopic("mails", { maxAttempts: 1 });

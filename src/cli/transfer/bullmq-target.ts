@@ -4,15 +4,15 @@
  */
 import { isCronosError } from "../../base/errors.ts";
 import type { CronRule } from "../../models/events/schedules/cron.ts";
-import { errorIn } from "../http-answer.ts";
-import { ServerLink } from "./server-link.ts";
-import type { TransferGiven } from "./transfer-options.ts";
+import { extractErrorMessage } from "../http-answer.ts";
+import { TransferHttpClient } from "./server-link.ts";
+import type { TransferFlags } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const LOOKUPS_MAX = 16;
 const json = { "content-type": "application/json" };
 
-export interface Retries {
+export interface TopicRetrySettings {
   readonly maxAttempts: number;
   readonly retryBackoffMs?: number | undefined;
 }
@@ -26,7 +26,7 @@ export interface JobEvent {
 
 type StoredSchedule = CronRule & { readonly name: string; readonly payload?: string };
 
-interface BatchAnswer {
+interface BatchResponse {
   readonly published: number;
   readonly duplicates: number;
   readonly errors: readonly { readonly index: number; readonly message: string }[];
@@ -37,13 +37,13 @@ interface Schedules {
 }
 
 export class BullmqTarget {
-  readonly #link: ServerLink;
+  readonly #link: TransferHttpClient;
   readonly #isDryRun: boolean;
   readonly #tally: TransferTally;
   readonly #oldTopics = new Set<string>();
 
-  constructor(given: TransferGiven, tally: TransferTally) {
-    this.#link = new ServerLink(given);
+  constructor(given: TransferFlags, tally: TransferTally) {
+    this.#link = new TransferHttpClient(given);
     this.#isDryRun = given.dryRun === true;
     this.#tally = tally;
   }
@@ -51,8 +51,8 @@ export class BullmqTarget {
   /**
    * Creates the topic with `retries` unless it exists. Returns the topic's actual retry settings.
    */
-  async openTopic(topic: string, retries: Retries): Promise<Retries> {
-    const found = await this.#find<Retries>(pathOf(topic));
+  async openTopic(topic: string, retries: TopicRetrySettings): Promise<TopicRetrySettings> {
+    const found = await this.#find<TopicRetrySettings>(pathOf(topic));
     if (found !== undefined) this.#oldTopics.add(topic);
     else if (!this.#isDryRun) {
       const body = JSON.stringify(retries);
@@ -71,7 +71,7 @@ export class BullmqTarget {
     if (this.#isDryRun || events.length === 0) return tally.wrote(events.length);
     const request = { headers: json, body: JSON.stringify({ events }) };
     const answer = await this.#link.text(pathOf(topic, "events", "batch"), request);
-    const { published, duplicates, errors } = JSON.parse(answer) as BatchAnswer;
+    const { published, duplicates, errors } = JSON.parse(answer) as BatchResponse;
     tally.skipped += duplicates;
     for (const { index, message } of errors) {
       tally.refuse(`Job ${events[index]?.id} of ${topic}`, message);
@@ -92,7 +92,7 @@ export class BullmqTarget {
     const answer = await this.#link.ask(pathOf(topic, "schedules", name), request);
     const text = await answer.text();
     if (answer.ok) return undefined;
-    if (answer.status === 400) return errorIn(text);
+    if (answer.status === 400) return extractErrorMessage(text);
     throw this.#link.refusal(answer.status, text);
   }
 

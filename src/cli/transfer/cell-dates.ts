@@ -21,7 +21,7 @@ export interface Instant {
 }
 
 /** A BSON date that also keeps nanoseconds, which time series store but documents do not. */
-export class ExactDate extends BsonDate {
+export class NanosecondDate extends BsonDate {
   readonly ns: number;
 
   constructor({ ms, ns }: Instant) {
@@ -30,7 +30,7 @@ export class ExactDate extends BsonDate {
   }
 }
 
-export interface DateForm {
+export interface DateParseOptions {
   readonly dates?: DayOrder | undefined;
   /** Whether `dates` is inferred from dates that are written differently. */
   readonly isOrderAssumed?: boolean | undefined;
@@ -65,7 +65,10 @@ const PIVOT = 70;
  * Parses a date. Returns "order" if day and month are ambiguous, or undefined if the text is not a
  * date.
  */
-export function readDate(text: string, form: DateForm = {}): CellDate | "order" | undefined {
+export function readDate(
+  text: string,
+  form: DateParseOptions = {},
+): CellDate | "order" | undefined {
   // Reject most non-dates cheaply before trying the patterns.
   if (text.length < 6 || text.length > 45 || !/\d/.test(text)) return undefined;
   const { zone: timeZone } = form;
@@ -83,7 +86,10 @@ export function readDate(text: string, form: DateForm = {}): CellDate | "order" 
   return found === null ? undefined : dateWithYearLast(found, form);
 }
 
-function dateWithYearLast(found: RegExpExecArray, form: DateForm): CellDate | "order" | undefined {
+function dateWithYearLast(
+  found: RegExpExecArray,
+  form: DateParseOptions,
+): CellDate | "order" | undefined {
   const [, first = "", mark, second = "", year = ""] = found;
   const isShort = year.length === 2;
   // Text such as 1.2.24 may be a version number.
@@ -108,13 +114,13 @@ function dateWithYearLast(found: RegExpExecArray, form: DateForm): CellDate | "o
 const digitsOnly = /^((?:19|20)\d\d)(\d\d)(\d\d)(?:(\d\d)(?:(\d\d)(\d\d)?)?)?$/;
 
 /** Parses YYYYMMDD[HH[MM[SS]]]. Use it only where a date is expected instead of a number. */
-export function dateInDigits(text: string, timeZone?: TimeZone): CellDate | undefined {
+export function parseCompactDate(text: string, timeZone?: TimeZone): CellDate | undefined {
   const found = digitsOnly.exec(text);
   return found === null ? undefined : instant(found.slice(1, 4), found.slice(4), timeZone);
 }
 
 /** Parses text such as 10:30 or 1:05 PM to the time since midnight. 24:00 is the end of the day. */
-export function timeOfDayIn(text: string): CellDate | undefined {
+export function parseTimeOfDay(text: string): CellDate | undefined {
   const isEnd = /^24:00(?::00(?:[.,]0+)?)?(?![\d:.,])/.test(text);
   const found = readDate(isEnd ? `1970-01-02 00${text.slice(2)}` : `1970-01-01 ${text}`);
   return found === "order" ? undefined : found;
@@ -124,13 +130,13 @@ export function timeOfDayIn(text: string): CellDate | undefined {
  * Returns the day and month order that a date such as 31/01/2024 implies, or undefined if it is
  * ambiguous or has another format.
  */
-export function dayOrderIn(text: string): DayOrder | undefined {
+export function inferDayOrder(text: string): DayOrder | undefined {
   const found = yearLast.exec(text);
   return found === null ? undefined : orderOf(found[1], found[3]);
 }
 
 /** Returns the separator of a date that ends with the year. */
-export function dateSignIn(text: string): string | undefined {
+export function dateSeparatorOf(text: string): string | undefined {
   return yearLast.exec(text)?.[2];
 }
 
@@ -163,23 +169,23 @@ function instant(
   const wall = dateToEpochDays({ year, month, day }) * DAY_MS + ofDay + Math.floor(nanos / 1e6);
   const ns = nanos % 1e6;
   if (offset === undefined) {
-    if (timeZone !== undefined) return inZone({ ms: wall, ns }, timeZone);
+    if (timeZone !== undefined) return wallTimeToInstant({ ms: wall, ns }, timeZone);
     return { ms: wall, ns, conversions: hours === undefined ? [] : ["noZone"], hasZone: false };
   }
-  const ahead = /^[+-]/.test(offset) ? offsetMs(offset) : 0;
+  const ahead = /^[+-]/.test(offset) ? parseUtcOffsetMs(offset) : 0;
   if (ahead === undefined) return undefined;
   return { ms: wall - ahead, ns, conversions: ahead === 0 ? [] : ["offset"], hasZone: true };
 }
 
 /** Parses a UTC offset such as +01, +0130 or -01:30. Returns undefined if it is invalid. */
-export function offsetMs(text: string): number | undefined {
+export function parseUtcOffsetMs(text: string): number | undefined {
   const [, sign, hours, minutes = 0] = /^([+-])([01]\d|2[0-3]):?([0-5]\d)?$/.exec(text) ?? [];
   if (sign === undefined) return undefined;
   return (sign === "-" ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;
 }
 
 /** Converts a wall-clock time in `timeZone` to an instant. */
-export function inZone({ ms: wall, ns }: Instant, timeZone: TimeZone): CellDate {
+export function wallTimeToInstant({ ms: wall, ns }: Instant, timeZone: TimeZone): CellDate {
   const ms = localTimeToInstant(timeZone, wall);
   const date = { ms, ns, hasZone: false };
   if (ms + timeZone.offsetAt(ms) !== wall) return { ...date, conversions: ["skippedHour"] };

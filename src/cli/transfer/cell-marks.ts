@@ -57,17 +57,17 @@ function looksLikeValue(text: string): boolean {
 }
 
 /** Whether the text needs an apostrophe in a table. */
-export function needsMark(given: string): boolean {
+export function needsTextApostrophe(given: string): boolean {
   const text = given.replace(/^'+/, "");
   if (text === "" || formula.test(text) || looksLikeValue(text.trim())) return true;
   return readCell(text) !== undefined || readCell(text, { decimal: "," }) !== undefined;
 }
 
-export function markedText(text: string): string {
-  return needsMark(text) ? `'${text}` : text;
+export function addTextApostrophe(text: string): string {
+  return needsTextApostrophe(text) ? `'${text}` : text;
 }
 
 /** Returns the cell without its marking apostrophe, or undefined if it is not marked. */
-export function unmarkedText(cell: string): string | undefined {
-  return cell.startsWith("'") && needsMark(cell) ? cell.slice(1) : undefined;
+export function removeTextApostrophe(cell: string): string | undefined {
+  return cell.startsWith("'") && needsTextApostrophe(cell) ? cell.slice(1) : undefined;
 }

@@ -5,7 +5,7 @@ import { parseDecimal } from "../../bson/decimal-text.ts";
 import { parseJsonNumber } from "../../bson/json-parser.ts";
 import type { BsonValue } from "../../bson/types.ts";
 
-export interface WrittenNumber {
+export interface ParsedCellNumber {
   /** The number in JSON notation. */
   readonly digits: string;
   /** The thousands separator, or "". */
@@ -28,13 +28,13 @@ const patterns = {
 } as const;
 
 /** An integer that is exact as a float, and the same with either decimal mark. */
-export const shortInteger = /^(?:0|-?[1-9]\d{0,14})$/;
+export const shortIntegerPattern = /^(?:0|-?[1-9]\d{0,14})$/;
 
 /**
  * Parses a number. Returns undefined if it is invalid with this decimal mark or has too many digits
  * to store.
  */
-export function writtenNumber(text: string, mark: "." | ","): WrittenNumber | undefined {
+export function parseCellNumber(text: string, mark: "." | ","): ParsedCellNumber | undefined {
   const found = text.length > CHARACTERS_MAX ? null : patterns[mark].exec(asciiOf(text));
   if (found === null) return undefined;
   const [, sign = "", whole = "", separator = "", fraction = "", exponent = ""] = found;
@@ -55,7 +55,7 @@ function asciiOf(text: string): string {
     .replace("\u2212", "-");
 }
 
-export function isInteger({ fraction, hasExponent }: WrittenNumber): boolean {
+export function isInteger({ fraction, hasExponent }: ParsedCellNumber): boolean {
   return fraction === "" && !hasExponent;
 }
 
@@ -64,7 +64,7 @@ export function isInt64(digits: string): boolean {
 }
 
 /** Returns true if the text is an integer from 2^63 to 2^64 - 1. */
-export function isUnsignedOnly(text: string): boolean {
+export function needsUint64(text: string): boolean {
   return /^[1-9]\d{18,19}$/.test(text) && BigInt(text) >> 63n === 1n;
 }
 
@@ -72,12 +72,12 @@ export function isUnsignedOnly(text: string): boolean {
  * Returns true if converting to a float would drop trailing zeros. 5.0 does not count, because
  * floats are printed that way.
  */
-export function hasTrailingZeros({ fraction, hasExponent }: WrittenNumber): boolean {
+export function hasTrailingZeros({ fraction, hasExponent }: ParsedCellNumber): boolean {
   return fraction.length > 1 && fraction.endsWith("0") && !hasExponent;
 }
 
 /** Converts the number to an integer or a float, or to a decimal if a float would lose digits. */
-export function numberValue(number: WrittenNumber): BsonValue {
+export function numberValue(number: ParsedCellNumber): BsonValue {
   const { digits } = number;
   if (isInteger(number)) return parseJsonNumber(digits);
   if (!fitsFloat(digits)) return parseDecimal(digits) ?? Number(digits);

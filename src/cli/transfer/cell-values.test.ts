@@ -3,7 +3,7 @@ import { test } from "node:test";
 import fc from "fast-check";
 import { parseDecimal } from "../../bson/decimal-text.ts";
 import { Double } from "../../bson/types.ts";
-import { markedText, needsMark, unmarkedText } from "./cell-marks.ts";
+import { addTextApostrophe, needsTextApostrophe, removeTextApostrophe } from "./cell-marks.ts";
 import { readCell } from "./cell-values.ts";
 
 const numbers = [
@@ -65,11 +65,11 @@ test("no exported string runs as a formula or is imported as another type", () =
     fc.array(fc.constantFrom(...parts)).map((each) => each.join("")),
   );
   const isSame = (text: string): boolean => {
-    const cell = markedText(text);
+    const cell = addTextApostrophe(text);
     assert.doesNotMatch(cell, /^[=+\-@\t\r\n\uff1d]/);
     if (cell === text) assert.equal(readCell(cell), undefined);
-    return (unmarkedText(cell) ?? cell) === text;
+    return (removeTextApostrophe(cell) ?? cell) === text;
   };
   fc.assert(fc.property(texts, isSame), { numRuns: 2000 });
-  assert.deepEqual(["'tis", "x-y", "=1"].map(needsMark), [false, false, true]);
+  assert.deepEqual(["'tis", "x-y", "=1"].map(needsTextApostrophe), [false, false, true]);
 });

@@ -6,11 +6,11 @@ import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { parseExtendedJson } from "../../bson/extended-json.ts";
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { ExactDate, readDate } from "./cell-dates.ts";
-import type { DateForm } from "./cell-dates.ts";
-import { numberValue, writtenNumber } from "./cell-numbers.ts";
+import { NanosecondDate, readDate } from "./cell-dates.ts";
+import type { DateParseOptions } from "./cell-dates.ts";
+import { numberValue, parseCellNumber } from "./cell-numbers.ts";
 
-export interface CellForm extends DateForm {
+export interface CellParseOptions extends DateParseOptions {
   readonly decimal?: "." | "," | undefined;
   /** Whether `decimal` is inferred from the cells, and not set by a flag. */
   readonly isMarkAssumed?: boolean | undefined;
@@ -20,7 +20,7 @@ export interface CellForm extends DateForm {
  * The result of parsing a cell: a value, a missing-value marker, an ambiguity, or undefined for
  * plain text.
  */
-export type CellReading =
+export type ParsedCell =
   | { readonly value: BsonValue }
   | { readonly kind: "missing" }
   | { readonly kind: "unclear"; readonly hint: string }
@@ -32,29 +32,29 @@ const missing: ReadonlySet<string> = new Set(["", "n/a", "na", "#n/a", "nan", "n
  * Matches numbers such as 1.234 and 1,234, where the punctuation may be a decimal mark or a
  * thousands separator.
  */
-export const ambiguousNumber = /^[-−]?[1-9]\d{0,2}[.,]\d{3}$/;
+export const ambiguousNumberPattern = /^[-−]?[1-9]\d{0,2}[.,]\d{3}$/;
 
 /**
  * The null marker of PostgreSQL and MySQL. Unlike `null`, it is also recognized in text columns.
  */
 export const NULL_CELL = "\\N";
 
-export function readCell(text: string, form: CellForm = {}): CellReading {
+export function readCell(text: string, form: CellParseOptions = {}): ParsedCell {
   const literal = readLiteral(text);
   if (literal !== undefined) return literal;
-  if (form.decimal === undefined && ambiguousNumber.test(text)) {
+  if (form.decimal === undefined && ambiguousNumberPattern.test(text)) {
     return { kind: "unclear", hint: "say --decimal . or --decimal ," };
   }
-  const number = writtenNumber(text, form.decimal ?? ".");
+  const number = parseCellNumber(text, form.decimal ?? ".");
   if (number !== undefined) return { value: numberValue(number) };
   const date = readDate(text, form);
   if (date === undefined) return undefined;
-  if (date !== "order") return { value: new ExactDate(date) };
+  if (date !== "order") return { value: new NanosecondDate(date) };
   return { kind: "unclear", hint: "say --dates dmy or mdy" };
 }
 
 /** Parses values that do not depend on the locale, such as JSON, ObjectIds, booleans and null. */
-export function readLiteral(text: string): CellReading {
+export function readLiteral(text: string): ParsedCell {
   const first = text.charCodeAt(0);
   if (first === 0x7b || first === 0x5b || first === 0x22) return jsonIn(text);
   // Check for ObjectIds before numbers, because some consist only of digits and an "e".
@@ -68,7 +68,7 @@ export function readLiteral(text: string): CellReading {
   return undefined;
 }
 
-function jsonIn(text: string): CellReading {
+function jsonIn(text: string): ParsedCell {
   // Check the last character first, because parse errors are slow and many strings start with a
   // bracket.
   if (!/[\]}"]\s*$/.test(text.slice(-16))) return undefined;

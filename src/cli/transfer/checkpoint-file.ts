@@ -15,10 +15,10 @@ import {
 } from "node:fs";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
-import { shownTarget } from "../http-target.ts";
+import { urlWithoutCredentials } from "../http-target.ts";
 import type { Checkpoint } from "./checkpoint.ts";
 import { serverUrl } from "./server-link.ts";
-import type { ServerPlace } from "./server-link.ts";
+import type { ServerConnectionOptions } from "./server-link.ts";
 
 /** The interval between saves, which bounds the work to repeat if the process is killed. */
 const SAVE_MS = 1_000;
@@ -39,7 +39,7 @@ export interface ImportRun {
   /** A file, a folder or a URL. */
   readonly source: string;
   /** All command-line flags of the import. */
-  readonly given: ServerPlace & { readonly resume?: boolean };
+  readonly given: ServerConnectionOptions & { readonly resume?: boolean };
 }
 
 export interface CheckpointParts {
@@ -132,8 +132,8 @@ function readMarks(path: string): ReadonlyMap<string, string> {
 
 function digestOf({ format, source, given }: ImportRun): string {
   const flags = Object.entries(given).filter(([name]) => !otherFlags.has(name));
-  const from = source.includes("://") ? shownTarget(source) : statesOf(resolve(source));
-  const all = [format, from, shownTarget(serverUrl(given)), flags.sort()];
+  const from = source.includes("://") ? urlWithoutCredentials(source) : statesOf(resolve(source));
+  const all = [format, from, urlWithoutCredentials(serverUrl(given)), flags.sort()];
   return createHash("sha256").update(JSON.stringify(all)).digest("hex").slice(0, 32);
 }
 

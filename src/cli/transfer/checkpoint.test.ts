@@ -11,9 +11,9 @@ import { exportRedis } from "./export-redis.ts";
 import { importInflux } from "./import-influx.ts";
 import { importRedis } from "./import-redis.ts";
 import { importRows } from "./import-rows.ts";
-import { openOwnResp } from "./redis-links.ts";
-import { ask } from "./series-schema.ts";
-import { ServerLink } from "./server-link.ts";
+import { openCronosRespClient } from "./redis-links.ts";
+import { runInfluxQuery } from "./series-schema.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 function fileOf(t: TestContext, count: number, lineOf: (at: number) => string): string {
@@ -25,7 +25,11 @@ function fileOf(t: TestContext, count: number, lineOf: (at: number) => string): 
 }
 
 async function countOf(server: string): Promise<unknown> {
-  const [table] = await ask(new ServerLink({ server }), "SELECT count(v) FROM m", "d");
+  const [table] = await runInfluxQuery(
+    new TransferHttpClient({ server }),
+    "SELECT count(v) FROM m",
+    "d",
+  );
   return table?.values?.[0]?.[1];
 }
 
@@ -63,7 +67,7 @@ test("a line protocol import can be resumed, from a file and from a server", asy
 
 test("a key import can be resumed, from a dump and from a server", async (t) => {
   const { resp } = await wholeServer(t);
-  const link = await openOwnResp({ resp }, { createsNamespace: false });
+  const link = await openCronosRespClient({ resp }, { createsNamespace: false });
   t.after(() => link.close());
   await link.ask(["MSET", ...Array.from({ length: 1_200 }, (_, at) => [`k${at}`, at]).flat()]);
   const dump = fileOf(t, 0, String);

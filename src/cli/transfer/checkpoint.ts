@@ -7,7 +7,7 @@
  */
 
 /** The checkpoint position of a file or collection that has been imported completely. */
-export const END_MARK = "end";
+export const CHECKPOINT_END = "end";
 
 export interface Checkpoint {
   /**
@@ -23,7 +23,7 @@ export const noCheckpoint: Checkpoint = { markOf: () => undefined, reach: () => 
 /**
  * Tracks a source whose items always come in the same order, using the item count as its position.
  */
-export class CountedPart {
+export class CountingCheckpoint {
   readonly #checkpoint: Checkpoint;
   readonly #part: string;
   readonly #stored: number;

@@ -4,28 +4,28 @@
  */
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { dateSignIn, dayOrderIn, readDate } from "./cell-dates.ts";
+import { dateSeparatorOf, inferDayOrder, readDate } from "./cell-dates.ts";
 import type { DayOrder } from "./cell-dates.ts";
 import {
   fitsDecimal,
   fitsFloat,
   hasTrailingZeros,
   isInteger,
-  isUnsignedOnly,
-  shortInteger,
-  writtenNumber,
+  needsUint64,
+  shortIntegerPattern,
+  parseCellNumber,
 } from "./cell-numbers.ts";
-import type { WrittenNumber } from "./cell-numbers.ts";
-import { ambiguousNumber, readLiteral } from "./cell-values.ts";
+import type { ParsedCellNumber } from "./cell-numbers.ts";
+import { ambiguousNumberPattern, readLiteral } from "./cell-values.ts";
 import { isExactJson } from "./json-losses.ts";
 
-export interface Example {
+export interface ExampleCell {
   readonly cell: string;
   readonly line: number;
 }
 
 /** A property of a cell that affects the choice of its column's type. */
-export type Trait =
+export type CellTrait =
   // Kinds of values
   | "text"
   | "number"
@@ -66,7 +66,7 @@ export type NumberTrait =
   | "beyondDecimal";
 
 /** The first cell with each trait. */
-export type Examples<Name extends string> = Partial<Record<Name, Example>>;
+export type ExamplesByTrait<Name extends string> = Partial<Record<Name, ExampleCell>>;
 
 /** Profiling stops once a column has this many more text cells than typed values. */
 const TEXTS_DECISIVE = 1000;
@@ -76,8 +76,11 @@ const address = /^(?:(?:25[0-5]|2[0-4]\d|1\d\d)(?:\.|$)){4}$/;
 const version = /^(?:\d{4}\.(?:\d\.\d\d?|\d\d\.\d)|(?!19|20)\d{4}[-/](?:\d\D\d\d?|\d\d\D\d))$/;
 
 export class ColumnProfile {
-  readonly traits: Examples<Trait> = {};
-  readonly numbers: Readonly<Record<"." | ",", Examples<NumberTrait>>> = { ".": {}, ",": {} };
+  readonly traits: ExamplesByTrait<CellTrait> = {};
+  readonly numbers: Readonly<Record<"." | ",", ExamplesByTrait<NumberTrait>>> = {
+    ".": {},
+    ",": {},
+  };
   /** The separators seen in the column's dates that end with the year. */
   readonly dateSigns = new Set<string>();
   texts = 0;
@@ -96,9 +99,9 @@ export class ColumnProfile {
     else if (kind !== "marker" && kind !== "null") this.values++;
   }
 
-  #kindOf(example: Example, isQuoted: boolean): Trait {
+  #kindOf(example: ExampleCell, isQuoted: boolean): CellTrait {
     const { cell } = example;
-    if (shortInteger.test(cell)) {
+    if (shortIntegerPattern.test(cell)) {
       if (cell.length <= 3) this.numbers[","].short ??= example;
       if (cell.startsWith("-")) this.traits.negative ??= example;
       return "number";
@@ -110,14 +113,14 @@ export class ColumnProfile {
     if (this.#addNumber(example, isQuoted)) return "number";
     if (this.#addDate(example)) return "date";
     if (/^0\d+$/.test(cell)) this.traits.code ??= example;
-    else if (isUnsignedOnly(cell)) this.unsigned++;
+    else if (needsUint64(cell)) this.unsigned++;
     return "text";
   }
 
-  #addNumber(example: Example, isQuoted: boolean): boolean {
+  #addNumber(example: ExampleCell, isQuoted: boolean): boolean {
     const { cell } = example;
-    const withPoint = writtenNumber(cell, ".");
-    const withComma = writtenNumber(cell, ",");
+    const withPoint = parseCellNumber(cell, ".");
+    const withComma = parseCellNumber(cell, ",");
     if (withPoint === undefined && withComma === undefined) return false;
     this.#addReading(".", withPoint, example);
     this.#addReading(",", withComma, example);
@@ -125,20 +128,20 @@ export class ColumnProfile {
       this.numbers["."].quotedPadded ??= example;
     }
     if (/^[-−]/.test(cell)) this.traits.negative ??= example;
-    if (ambiguousNumber.test(cell)) this.traits.ambiguousNumber ??= example;
+    if (ambiguousNumberPattern.test(cell)) this.traits.ambiguousNumber ??= example;
     else if (/^\d+e\d+$/i.test(cell)) this.traits.codeWithE ??= example;
     else if (address.test(cell)) this.traits.address ??= example;
     return true;
   }
 
-  #addReading(mark: "." | ",", number: WrittenNumber | undefined, example: Example): void {
+  #addReading(mark: "." | ",", number: ParsedCellNumber | undefined, example: ExampleCell): void {
     const found = this.numbers[mark];
     if (number === undefined) return void (found.misfit ??= example);
     const { digits, separator, fraction } = number;
     if (separator !== "") found.grouped ??= example;
     if (separator === " ") found.spaced ??= example;
     if (separator === ".") {
-      found[ambiguousNumber.test(example.cell) ? "short" : "dotted"] ??= example;
+      found[ambiguousNumberPattern.test(example.cell) ? "short" : "dotted"] ??= example;
     }
     if (isInteger(number)) return;
     if (/e[+-]/i.test(digits)) found.exponent ??= example;
@@ -151,12 +154,12 @@ export class ColumnProfile {
     if (this.#places[mark] !== fraction.length) found.uneven ??= example;
   }
 
-  #addDate(example: Example): boolean {
+  #addDate(example: ExampleCell): boolean {
     const { cell } = example;
     const found = readDate(cell);
     if (found === undefined) return false;
-    const order = dayOrderIn(cell);
-    const sign = dateSignIn(cell);
+    const order = inferDayOrder(cell);
+    const sign = dateSeparatorOf(cell);
     if (sign !== undefined) this.dateSigns.add(sign);
     if (order !== undefined) this.traits[order] ??= example;
     if (found === "order") this.traits.ambiguousDate ??= example;
@@ -169,7 +172,7 @@ export class ColumnProfile {
   }
 }
 
-function kindOfLiteral(cell: string, value: BsonValue): Trait {
+function kindOfLiteral(cell: string, value: BsonValue): CellTrait {
   if (cell.startsWith('"')) return "jsonString";
   if (/^[[{]/.test(cell)) return isExactJson(cell) ? "JSON" : "text";
   if (value instanceof ObjectId) return "ObjectId";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ColumnProfile } from "./column-profile.ts";
-import { csvColumns } from "./column-types.ts";
+import { inferCsvColumns } from "./column-types.ts";
 
 const cases = [
   ["price", "3.99|12.50", "decimal"],
@@ -16,10 +16,10 @@ const cases = [
   ["build", "2024.1.5", "text"],
 ] as const;
 
-test("csvColumns() chooses a type that fits every cell", () => {
+test("inferCsvColumns() chooses a type that fits every cell", () => {
   for (const [name, cells, label] of cases) {
     const profile = new ColumnProfile();
     for (const [line, cell] of cells.split("|").entries()) profile.add(cell, line);
-    assert.equal(csvColumns([name], [profile], { delimiter: ";" })[0]?.label, label, name);
+    assert.equal(inferCsvColumns([name], [profile], { delimiter: ";" })[0]?.label, label, name);
   }
 });

@@ -4,9 +4,9 @@
  */
 import type { TimeZone } from "../../base/time-zone.ts";
 import type { DayOrder } from "./cell-dates.ts";
-import type { CellForm } from "./cell-values.ts";
-import type { ColumnProfile, Example } from "./column-profile.ts";
-import { shownCell } from "./conversions.ts";
+import type { CellParseOptions } from "./cell-values.ts";
+import type { ColumnProfile, ExampleCell } from "./column-profile.ts";
+import { cellForMessage } from "./conversions.ts";
 import type { ColumnType, CsvColumn } from "./csv-columns.ts";
 
 export interface ColumnOptions {
@@ -20,7 +20,7 @@ export interface ColumnOptions {
 
 /** A cell that prevents a conversion. */
 interface Obstacle {
-  readonly example: Example;
+  readonly example: ExampleCell;
   readonly problem: string;
   /** The flag that forces the conversion. */
   readonly flag: string;
@@ -29,14 +29,14 @@ interface Obstacle {
 interface Candidate {
   readonly name: string;
   readonly profile: ColumnProfile;
-  readonly form: CellForm;
+  readonly form: CellParseOptions;
   readonly options: ColumnOptions;
 }
 
 const identifierNames =
   /version|release|revision|section|chapter|firmware|(?:^|[\W_])(?:id|code|ver|rev|sku|fw)$/i;
 
-export function csvColumns(
+export function inferCsvColumns(
   names: readonly string[],
   profiles: readonly ColumnProfile[],
   options: ColumnOptions & { readonly delimiter: string },
@@ -83,7 +83,7 @@ function orderOf({ traits }: ColumnProfile): DayOrder | undefined {
   return earlier(["dmy", traits.dmy], ["mdy", traits.mdy]);
 }
 
-function earlier<const T>(...choices: (readonly [T, Example | undefined])[]): T | undefined {
+function earlier<const T>(...choices: (readonly [T, ExampleCell | undefined])[]): T | undefined {
   const seen = choices.filter(([, example]) => example !== undefined);
   return seen.toSorted(([, a], [, b]) => (a?.line ?? 0) - (b?.line ?? 0))[0]?.[0];
 }
@@ -109,7 +109,7 @@ function columnOf(candidate: Candidate): CsvColumn {
     return { ...column, type: kinds.includes("decimal") ? "decimals" : "values", label };
   }
   const { example, problem, flag } = found;
-  const reason = `${shownCell(example.cell)} in line ${example.line} ${problem}; see ${flag}`;
+  const reason = `${cellForMessage(example.cell)} in line ${example.line} ${problem}; see ${flag}`;
   const isMeasured = traits.number !== undefined && identifier === undefined;
   const isAmbiguous = isMeasured && form.decimal === undefined && !!traits.ambiguousNumber;
   return { ...text, reason, isMeasured, isAmbiguous };
@@ -194,7 +194,7 @@ function dateObstacle({ name, profile: { traits }, form }: Candidate): Obstacle 
 }
 
 function obstacle(
-  example: Example | undefined,
+  example: ExampleCell | undefined,
   problem: string,
   flag: string,
 ): Obstacle | undefined {

@@ -2,8 +2,8 @@
 import { isCronosError } from "../../base/errors.ts";
 import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
-import { ask } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
+import { runInfluxQuery } from "./series-schema.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 export interface ContinuousQuery {
@@ -13,8 +13,8 @@ export interface ContinuousQuery {
   readonly place: string;
 }
 
-export async function continuousQueries(link: ServerLink): Promise<ContinuousQuery[]> {
-  const tables = await ask(link, "SHOW CONTINUOUS QUERIES");
+export async function continuousQueries(link: TransferHttpClient): Promise<ContinuousQuery[]> {
+  const tables = await runInfluxQuery(link, "SHOW CONTINUOUS QUERIES");
   return tables.flatMap(({ name: database = "", values = [] }) => {
     return values.map(([name, text]) => {
       return { database, text: String(text), place: placeOf(String(name), database) };
@@ -24,7 +24,7 @@ export async function continuousQueries(link: ServerLink): Promise<ContinuousQue
 
 interface QueryTarget {
   /** The target server, or undefined in a dry run without a server. */
-  readonly link: ServerLink | undefined;
+  readonly link: TransferHttpClient | undefined;
   readonly isDryRun: boolean;
 }
 
@@ -48,7 +48,7 @@ export async function createQueries(
       const isQuery = query?.kind === "create continuous query";
       const other = isQuery ? known.get(placeOf(query.name, query.database)) : undefined;
       if (other === undefined) {
-        if (link !== undefined && !isDryRun) await ask(link, text);
+        if (link !== undefined && !isDryRun) await runInfluxQuery(link, text);
         created.push({ text, place });
       } else if (!isSame(query, parseQuery(other)[0])) {
         tally.refuse(place, "the target has another query with this name: drop it to import this");

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { Conversions } from "./conversions.ts";
+import { ConversionCounter } from "./conversions.ts";
 
-test("Conversions counts by column, and lists a limited number", () => {
-  const conversions = new Conversions();
+test("ConversionCounter counts by column, and lists a limited number", () => {
+  const conversions = new ConversionCounter();
   for (const cell of ["NA", "-"]) conversions.count("a", "missing", cell);
   assert.deepEqual(conversions.notes(), ["a: 2 values such as NA: left out as missing"]);
   for (let at = 0; at < 104; at++) conversions.count(`c${at}`, "rounded", "1");

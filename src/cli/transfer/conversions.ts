@@ -1,5 +1,5 @@
 /** Counts, for the summary, the values that an import guesses, converts or leaves out. */
-import { counted } from "./counted.ts";
+import { pluralize } from "./counted.ts";
 
 /** The maximum number of (column, conversion) pairs to list. The rest are reported as one total. */
 const LISTED_MAX = 100;
@@ -46,9 +46,9 @@ export type Conversion = keyof typeof conversionTexts;
 export type CountConversion = (column: string, conversion: Conversion, value: string) => void;
 
 /** A no-op counter for the passes that only examine the input. */
-export const uncounted: CountConversion = () => {};
+export const ignoreConversion: CountConversion = () => {};
 
-export class Conversions {
+export class ConversionCounter {
   readonly #columns = new Map<string, Map<Conversion, { count: number; example: string }>>();
   #listed = 0;
   #others = 0;
@@ -60,7 +60,7 @@ export class Conversions {
     else if (this.#listed === LISTED_MAX) this.#others++;
     else {
       this.#listed++;
-      const first = { count: 1, example: shownCell(value) };
+      const first = { count: 1, example: cellForMessage(value) };
       this.#columns.set(column, (counts ?? new Map()).set(conversion, first));
     }
   };
@@ -73,13 +73,13 @@ export class Conversions {
         return `${column === "" ? "" : `${column}: `}${values}: ${text}`;
       });
     });
-    const others = `… and ${counted(this.#others, "more converted values")}`;
+    const others = `… and ${pluralize(this.#others, "more converted values")}`;
     return this.#others === 0 ? notes : [...notes, others];
   }
 }
 
 /** Formats a cell for a message: truncated, on one line, and with control characters escaped. */
-export function shownCell(cell: string): string {
+export function cellForMessage(cell: string): string {
   const isLong = cell.length > SHOWN_CHARACTERS_MAX;
   const text = isLong ? `${cell.slice(0, SHOWN_CHARACTERS_MAX)}…` : cell;
   return /^\s|\s$|\p{Cc}/u.test(text) ? JSON.stringify(text) : text;

@@ -7,20 +7,25 @@ import { readDocument, readField } from "../../bson/read.ts";
 import { ObjectId } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { withNewId } from "../../models/documents/bucket-writer.ts";
-import { END_MARK } from "./checkpoint.ts";
-import { counted } from "./counted.ts";
+import { CHECKPOINT_END } from "./checkpoint.ts";
+import { pluralize } from "./counted.ts";
 import { documentDigest } from "./document-digest.ts";
-import { DOCUMENTS_MAX } from "./document-sink.ts";
-import { documentPlace } from "./insert-batch.ts";
-import type { MarkedDocument, MongoCollection } from "./mongo-collections.ts";
+import { BATCH_DOCUMENTS_MAX } from "./document-sink.ts";
+import { documentLabel } from "./insert-batch.ts";
+import type { DocumentWithPosition, MongoCollection } from "./mongo-collections.ts";
 import {
   createCollection,
   createIndex,
   differingOptions,
   listCollections,
 } from "./mongo-definitions.ts";
-import { asOrdinary, isTimeseries, measurementsOf, withOwnId } from "./mongo-timeseries.ts";
-import { OneAhead } from "./one-ahead.ts";
+import {
+  toOrdinaryCollection,
+  isTimeseries,
+  measurementsOf,
+  withUniqueId,
+} from "./mongo-timeseries.ts";
+import { PipelinedSender } from "./one-ahead.ts";
 import { compareWithStored } from "./stored-documents.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
@@ -71,12 +76,12 @@ export async function copyCollection(
     const sent = tally.written + tally.skipped - before;
     const lost = sent - (await db.collection(name).estimatedDocumentCount());
     if (lost > 0) {
-      tally.refuse(`${counted(lost, "documents")} of ${place}`, "removed to keep within its cap");
+      tally.refuse(`${pluralize(lost, "documents")} of ${place}`, "removed to keep within its cap");
       tally.refuseMany(lost - 1);
       tally.wrote(-Math.min(lost, tally.written));
     }
   }
-  for (const index of asOrdinary(collection).indexes) {
+  for (const index of toOrdinaryCollection(collection).indexes) {
     const own = String(index.get("name"));
     if (own === "_id_") continue;
     const fault = (await createIndex(db, name, index)) ?? (await target.indexFault?.(own));
@@ -95,7 +100,7 @@ async function defineCollection(
   const what = `${type === "view" ? "View" : "Collection"} ${place}`;
   const [existing] = await listCollections(db, { name });
   const isKept = existing?.type === "timeseries";
-  const { options } = isKept ? collection : asOrdinary(collection);
+  const { options } = isKept ? collection : toOrdinaryCollection(collection);
   if (isTimeseries(collection) && !isKept) tally.note(`${place} is an ordinary collection now`);
   if (lacksDefinition) tally.note(`${place} has no metadata file, and so no options or indexes`);
   if (existing === undefined) {
@@ -133,7 +138,7 @@ async function* withIds(
   { database, name, documents }: MongoCollection,
   after: string | undefined,
   tally: TransferTally,
-): AsyncGenerator<MarkedDocument, void> {
+): AsyncGenerator<DocumentWithPosition, void> {
   let count = 0;
   for await (const each of documents(after)) {
     const { document, mark } = each;
@@ -152,7 +157,7 @@ async function* withIds(
   }
   if (count === 0) return;
   const how = "an ObjectId is derived from the position and the content";
-  tally.note(`${database}.${name}: ${counted(count, "documents")} without an _id: ${how}`);
+  tally.note(`${database}.${name}: ${pluralize(count, "documents")} without an _id: ${how}`);
 }
 
 async function copyDocuments(
@@ -164,8 +169,8 @@ async function copyDocuments(
   const { checkpoint } = tally;
   const part = `${database}.${name}`;
   const after = checkpoint.markOf(part);
-  if (after === END_MARK) return;
-  const ahead = new OneAhead();
+  if (after === CHECKPOINT_END) return;
+  const ahead = new PipelinedSender();
   let batch: Buffer[] = [];
   let bytes = 0;
   let markOfLast: (() => string) | undefined;
@@ -175,7 +180,7 @@ async function copyDocuments(
     batch = [];
     bytes = 0;
     await ahead.send(async () => {
-      await settleTaken(await send(), { collection, target }, tally);
+      await resolveDuplicateIds(await send(), { collection, target }, tally);
       if (mark !== undefined) checkpoint.reach(part, mark);
     });
   };
@@ -184,7 +189,7 @@ async function copyDocuments(
     : withIds(collection, after, tally);
   for await (const { document, mark } of documents) {
     // A document that exceeds the batch size, up to 16 MB, is sent in its own batch.
-    const isFull = batch.length >= DOCUMENTS_MAX || bytes + document.length > BATCH_BYTES;
+    const isFull = batch.length >= BATCH_DOCUMENTS_MAX || bytes + document.length > BATCH_BYTES;
     if (isFull && batch.length > 0) await flush();
     batch.push(document);
     bytes += document.length;
@@ -192,14 +197,14 @@ async function copyDocuments(
   }
   if (batch.length > 0) await flush();
   await ahead.end();
-  checkpoint.reach(part, END_MARK);
+  checkpoint.reach(part, CHECKPOINT_END);
 }
 
 /**
  * Handles documents whose _id already exists. They count as skipped only if the stored document is
  * identical.
  */
-async function settleTaken(
+async function resolveDuplicateIds(
   taken: readonly Buffer[],
   { collection, target }: Readonly<{ collection: MongoCollection; target: CollectionTarget }>,
   tally: TransferTally,
@@ -211,11 +216,11 @@ async function settleTaken(
   const others = found === undefined ? [] : [...found.different, ...found.missing];
   tally.skipped += taken.length - others.length;
   if (others.length > 0 && isTimeseries(collection)) {
-    const there = await target.sender(others.map((each) => withOwnId(each)))();
+    const there = await target.sender(others.map((each) => withUniqueId(each)))();
     tally.skipped += there.length;
     return;
   }
   for (const each of others) {
-    tally.refuse(documentPlace(collection, each), "another document has its _id");
+    tally.refuse(documentLabel(collection, each), "another document has its _id");
   }
 }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { copyInflux } from "./copy-influx.ts";
-import { ServerLink } from "./server-link.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const definitions = [
@@ -22,8 +22,8 @@ test("copyInflux() copies all readable data of a database, and is safe to repeat
   const source = await influxServer();
   const target = await influxServer();
   const place = { host: "127.0.0.1", port: 0 };
-  const from = new ServerLink({ server: await source.server.listen(place) });
-  const to = new ServerLink({ server: await target.server.listen(place) });
+  const from = new TransferHttpClient({ server: await source.server.listen(place) });
+  const to = new TransferHttpClient({ server: await target.server.listen(place) });
   const statement = (q: string) => `/query?db=my+home&epoch=ns&q=${encodeURIComponent(q)}`;
   for (const q of definitions)
     assert.match(await source.post(statement(q), ""), /^200 (?!.*error)/);

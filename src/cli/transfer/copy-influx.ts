@@ -4,30 +4,30 @@
  */
 import { parseQuery } from "../../influxql/parse.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
-import { END_MARK } from "./checkpoint.ts";
+import { CHECKPOINT_END } from "./checkpoint.ts";
 import { continuousQueries, createQueries } from "./continuous-queries.ts";
-import { LinePoints } from "./line-points.ts";
-import { OneAhead } from "./one-ahead.ts";
+import { LinePointParser } from "./line-points.ts";
+import { PipelinedSender } from "./one-ahead.ts";
 import { PointSink } from "./point-sink.ts";
 import { readPointsByTime } from "./read-points.ts";
-import type { PointsPlace } from "./read-points.ts";
+import type { MeasurementInPolicy } from "./read-points.ts";
 import {
-  ask,
+  runInfluxQuery,
   chosenDatabases,
   databaseStatement,
   policyStatement,
   quotedName,
-  valuesOf,
+  queryRows,
 } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
-import { incompleteNote, WriteRules } from "./write-rules.ts";
+import { incompletePredictionNote, WriteRules } from "./write-rules.ts";
 
 const BATCH_CHARACTERS = 4 * 1024 * 1024;
 
-export interface InfluxCopy {
-  readonly from: ServerLink;
-  readonly to: ServerLink;
+export interface InfluxCopyOptions {
+  readonly from: TransferHttpClient;
+  readonly to: TransferHttpClient;
   /** The database to copy, or undefined for all databases. */
   readonly database: string | undefined;
   readonly isDryRun: boolean;
@@ -35,18 +35,21 @@ export interface InfluxCopy {
   readonly isAbsent?: boolean;
 }
 
-interface PlannedCopy extends InfluxCopy {
+interface PlannedCopy extends InfluxCopyOptions {
   readonly rules: WriteRules;
 }
 
 /** Copies the databases and returns their names. */
-export async function copyInflux(given: InfluxCopy, tally: TransferTally): Promise<string[]> {
+export async function copyInflux(
+  given: InfluxCopyOptions,
+  tally: TransferTally,
+): Promise<string[]> {
   const { from, to, database, isDryRun, isAbsent = false } = given;
   const copy = { ...given, rules: new WriteRules(to, { isEmpty: isAbsent }) };
   const names = await chosenDatabases(from, database);
   for (const name of names) {
     const policies = await copyPolicies(copy, name, tally);
-    const measurements = await valuesOf(from, `SHOW MEASUREMENTS ON ${quotedName(name)}`);
+    const measurements = await queryRows(from, `SHOW MEASUREMENTS ON ${quotedName(name)}`);
     for (const policy of policies) {
       for (const [measurement = ""] of measurements) {
         const place = { database: name, policy, measurement };
@@ -54,7 +57,7 @@ export async function copyInflux(given: InfluxCopy, tally: TransferTally): Promi
       }
     }
   }
-  if (isDryRun && !copy.rules.isComplete) tally.note(incompleteNote);
+  if (isDryRun && !copy.rules.isComplete) tally.note(incompletePredictionNote);
   const queries = (await continuousQueries(from)).filter((each) => names.includes(each.database));
   const target = { link: isAbsent ? undefined : to, isDryRun };
   for (const { place } of await createQueries(target, queries, tally)) tally.note(place);
@@ -66,17 +69,17 @@ export async function copyInflux(given: InfluxCopy, tally: TransferTally): Promi
  * all points are stored.
  */
 async function copyPoints(
-  { from, to }: InfluxCopy,
-  place: PointsPlace,
+  { from, to }: InfluxCopyOptions,
+  place: MeasurementInPolicy,
   tally: TransferTally,
 ): Promise<void> {
   const { database, policy, measurement } = place;
   const { checkpoint } = tally;
   const part = JSON.stringify([database, policy, measurement]);
   let mark = checkpoint.markOf(part);
-  if (mark === END_MARK) return;
+  if (mark === CHECKPOINT_END) return;
   const points = new PointSink(to, tally);
-  const ahead = new OneAhead();
+  const ahead = new PipelinedSender();
   let lines: string[] = [];
   let size = 0;
   const flush = async (): Promise<void> => {
@@ -102,7 +105,7 @@ async function copyPoints(
   }
   if (lines.length > 0) await flush();
   await ahead.end();
-  checkpoint.reach(part, END_MARK);
+  checkpoint.reach(part, CHECKPOINT_END);
 }
 
 /**
@@ -111,7 +114,7 @@ async function copyPoints(
  */
 async function predictPoints(
   { from, rules: planned }: PlannedCopy,
-  place: PointsPlace,
+  place: MeasurementInPolicy,
   tally: TransferTally,
 ): Promise<void> {
   const rules = await planned.of(place, place.measurement);
@@ -127,7 +130,7 @@ async function predictPoints(
       return { line, start: end + 1, end: (end += 1 + Buffer.byteLength(text)) };
     });
     const block = { target: place, bytes: Buffer.from(lines.join("\n")), points };
-    const reader = new LinePoints(block, 0);
+    const reader = new LinePointParser(block, 0);
     for (const line of points) {
       const point = reader.read(line);
       const reason =
@@ -144,12 +147,12 @@ async function copyPolicies(
   database: string,
   tally: TransferTally,
 ): Promise<string[]> {
-  const policies = await valuesOf(from, `SHOW RETENTION POLICIES ON ${quotedName(database)}`);
+  const policies = await queryRows(from, `SHOW RETENTION POLICIES ON ${quotedName(database)}`);
   const wanted = policies.map((policy) => policyStatement("CREATE", database, policy));
   const statements = parseQuery([databaseStatement(database, policies), ...wanted].join(";"));
   for (const statement of statements) {
     for (const each of (await rules.define(statement, tally)) ?? []) {
-      if (!isDryRun) await ask(to, printStatement(each));
+      if (!isDryRun) await runInfluxQuery(to, printStatement(each));
     }
   }
   return policies.map(([name = ""]) => name);

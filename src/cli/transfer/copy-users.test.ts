@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 import { importInflux } from "./import-influx.ts";
-import type { InfluxGiven } from "./import-influx.ts";
-import { ask, valuesOf } from "./series-schema.ts";
-import { ServerLink } from "./server-link.ts";
+import type { InfluxImportFlags } from "./import-influx.ts";
+import { runInfluxQuery, queryRows } from "./series-schema.ts";
+import { TransferHttpClient } from "./server-link.ts";
 
 const bob = String.raw`"b\"b"`;
 const definitions = `CREATE DATABASE a; CREATE DATABASE b;
@@ -15,13 +15,13 @@ const definitions = `CREATE DATABASE a; CREATE DATABASE b;
 test("copyUsers() creates users with their grants, who cannot log in yet", async (t) => {
   const source = await wholeServer(t);
   const target = await wholeServer(t, { requirepass: "admin" });
-  await ask(new ServerLink({ server: source.http }), definitions);
+  await runInfluxQuery(new TransferHttpClient({ server: source.http }), definitions);
   const own = { server: target.http, password: "admin" };
-  const to = new ServerLink(own);
-  const run = (given: InfluxGiven) => {
+  const to = new TransferHttpClient(own);
+  const run = (given: InfluxImportFlags) => {
     return summaryOf((tally) => importInflux(source.http, { ...own, ...given }, tally));
   };
-  const shown = async (q: string): Promise<string> => (await valuesOf(to, q)).join("; ");
+  const shown = async (q: string): Promise<string> => (await queryRows(to, q)).join("; ");
 
   assert.match(await run({ dryRun: true }), /^Users would be created.*\n.*"ann".*\n.*"b/);
   assert.doesNotMatch(await shown("SHOW USERS"), /ann/);
@@ -33,9 +33,12 @@ test("copyUsers() creates users with their grants, who cannot log in yet", async
   assert.match(await shown("SHOW USERS"), /^ann,true; b"b,false/);
 
   const asAnn = (password: string) => {
-    return ask(new ServerLink({ server: target.http, user: "ann", password }), "SHOW USERS");
+    return runInfluxQuery(
+      new TransferHttpClient({ server: target.http, user: "ann", password }),
+      "SHOW USERS",
+    );
   };
   for (const password of ["", "x"]) await assert.rejects(asAnn(password), /refuses the user/);
-  await ask(to, `SET PASSWORD FOR "ann" = 'new'`);
+  await runInfluxQuery(to, `SET PASSWORD FOR "ann" = 'new'`);
   await asAnn("new");
 });

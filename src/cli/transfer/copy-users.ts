@@ -4,13 +4,13 @@
  */
 import { randomBytes } from "node:crypto";
 import { isCronosError } from "../../base/errors.ts";
-import { ask, quotedName, valuesOf } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
+import { runInfluxQuery, quotedName, queryRows } from "./series-schema.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-export interface UsersCopy {
-  readonly from: ServerLink;
-  readonly to: ServerLink;
+export interface UserCopyOptions {
+  readonly from: TransferHttpClient;
+  readonly to: TransferHttpClient;
   /** The databases that were copied. Grants on other databases are skipped. */
   readonly databases: readonly string[];
   /**
@@ -23,7 +23,7 @@ export interface UsersCopy {
   readonly isAbsent: boolean;
 }
 
-export async function copyUsers(copy: UsersCopy, tally: TransferTally): Promise<void> {
+export async function copyUsers(copy: UserCopyOptions, tally: TransferTally): Promise<void> {
   try {
     await copyEach(copy, tally);
   } catch (error) {
@@ -32,11 +32,11 @@ export async function copyUsers(copy: UsersCopy, tally: TransferTally): Promise<
   }
 }
 
-async function copyEach(copy: UsersCopy, tally: TransferTally): Promise<void> {
+async function copyEach(copy: UserCopyOptions, tally: TransferTally): Promise<void> {
   const { from, to, isWholeServer, isDryRun, isAbsent } = copy;
-  const users = await valuesOf(from, "SHOW USERS");
+  const users = await queryRows(from, "SHOW USERS");
   if (users.length === 0) return;
-  const known = new Set(isAbsent ? [] : (await valuesOf(to, "SHOW USERS")).map(([name]) => name));
+  const known = new Set(isAbsent ? [] : (await queryRows(to, "SHOW USERS")).map(([name]) => name));
   const created: string[] = [];
   for (const [name = "", isAdmin] of users) {
     const user = quotedName(name);
@@ -51,7 +51,7 @@ async function copyEach(copy: UsersCopy, tally: TransferTally): Promise<void> {
     try {
       // Send the user and its grants in one request, so that an interruption cannot leave a user
       // without grants. The request stops at the first error.
-      if (!isDryRun) await ask(to, [create + rights, ...grants].join("; "));
+      if (!isDryRun) await runInfluxQuery(to, [create + rights, ...grants].join("; "));
       created.push(user);
     } catch (error) {
       if (!isCronosError(error, "INVALID_ARGUMENT")) throw error;
@@ -64,8 +64,8 @@ async function copyEach(copy: UsersCopy, tally: TransferTally): Promise<void> {
   for (const user of created) tally.note(`  SET PASSWORD FOR ${user} = '…'`);
 }
 
-async function grantsOf({ from, databases }: UsersCopy, user: string): Promise<string[]> {
-  const grants = await valuesOf(from, `SHOW GRANTS FOR ${user}`);
+async function grantsOf({ from, databases }: UserCopyOptions, user: string): Promise<string[]> {
+  const grants = await queryRows(from, `SHOW GRANTS FOR ${user}`);
   return grants.flatMap(([database = "", privilege = ""]) => {
     if (privilege === "NO PRIVILEGES" || !databases.includes(database)) return [];
     return [`GRANT ${privilege} ON ${quotedName(database)} TO ${user}`];

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { Double } from "../../bson/types.ts";
 import { ColumnProfile } from "./column-profile.ts";
-import { csvColumns } from "./column-types.ts";
+import { inferCsvColumns } from "./column-types.ts";
 import type { ColumnOptions } from "./column-types.ts";
 import { cellValue } from "./csv-columns.ts";
 import type { ColumnType } from "./csv-columns.ts";
@@ -12,7 +12,7 @@ function last(cells: readonly string[], type?: ColumnType, given: ColumnOptions 
   const types = new Map(type === undefined ? [] : [["c", type] as const]);
   const profile = new ColumnProfile();
   for (const [at, cell] of cells.entries()) profile.add(cell, at + 2);
-  const [column] = csvColumns(["c"], [profile], { delimiter: ";", types, ...given });
+  const [column] = inferCsvColumns(["c"], [profile], { delimiter: ";", types, ...given });
   assert.ok(column);
   return cellValue(cells.at(-1) ?? "", column, () => {});
 }

@@ -3,21 +3,21 @@ import { CronosError } from "../../base/errors.ts";
 import { parseDecimal } from "../../bson/decimal-text.ts";
 import { BsonDate, toBsonDouble } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { dateInDigits, ExactDate, inZone, readDate } from "./cell-dates.ts";
+import { parseCompactDate, NanosecondDate, wallTimeToInstant, readDate } from "./cell-dates.ts";
 import type { CellDate } from "./cell-dates.ts";
 import {
   fitsDecimal,
   fitsFloat,
   hasTrailingZeros,
-  isUnsignedOnly,
+  needsUint64,
   numberValue,
-  shortInteger,
-  writtenNumber,
+  shortIntegerPattern,
+  parseCellNumber,
 } from "./cell-numbers.ts";
-import type { WrittenNumber } from "./cell-numbers.ts";
-import { ambiguousNumber, readCell, readLiteral } from "./cell-values.ts";
-import type { CellForm } from "./cell-values.ts";
-import { shownCell } from "./conversions.ts";
+import type { ParsedCellNumber } from "./cell-numbers.ts";
+import { ambiguousNumberPattern, readCell, readLiteral } from "./cell-values.ts";
+import type { CellParseOptions } from "./cell-values.ts";
+import { cellForMessage } from "./conversions.ts";
 import type { CountConversion } from "./conversions.ts";
 
 /** The types that --types accepts. A `tag` column is read as text. */
@@ -35,7 +35,7 @@ export type ColumnType = (typeof columnTypes)[number];
 
 export interface CsvColumn {
   readonly name: string;
-  readonly form: CellForm;
+  readonly form: CellParseOptions;
   /**
    * The column's type. With `values`, each cell's type is inferred separately. `decimals` also does
    * that, but stores numbers as decimals.
@@ -73,7 +73,7 @@ export function cellValue(
     const reading = readCell(cell, column.form);
     const hint = reading !== undefined && "hint" in reading ? `, ${reading.hint}` : "";
     const expected = `expected a value of type ${column.label}${hint}`;
-    throw new CronosError("INVALID_ARGUMENT", `${name} is ${shownCell(cell)}: ${expected}`);
+    throw new CronosError("INVALID_ARGUMENT", `${name} is ${cellForMessage(cell)}: ${expected}`);
   }
   // Documents can keep a marker such as NA in a numeric column, but the fields of points cannot.
   if (isGuessed && !column.isSeries) {
@@ -87,8 +87,8 @@ export function cellValue(
 
 function anyValue(cell: string, column: CsvColumn, count: CountConversion): BsonValue | undefined {
   const { form, type } = column;
-  if (type === "values" && cell.length < 10 && shortInteger.test(cell)) return Number(cell);
-  const number = writtenNumber(cell, form.decimal ?? ".");
+  if (type === "values" && cell.length < 10 && shortIntegerPattern.test(cell)) return Number(cell);
+  const number = parseCellNumber(cell, form.decimal ?? ".");
   if (number === undefined) return dateValue(cell, readDate(cell, form), { column, count });
   const isDecimal = type === "decimals";
   countNotation(cell, number, { column, count });
@@ -100,7 +100,7 @@ interface Counting {
   readonly count: CountConversion;
 }
 
-function countNotation(cell: string, number: WrittenNumber, { column, count }: Counting): void {
+function countNotation(cell: string, number: ParsedCellNumber, { column, count }: Counting): void {
   const { name, type, isSeries, form } = column;
   const hasComma = form.decimal === "," && number.fraction !== "";
   if (hasComma && form.isMarkAssumed === true) count(name, "decimalComma", cell);
@@ -118,7 +118,7 @@ function dateValue(
   if (typeof date !== "object") return undefined;
   for (const conversion of date.conversions) count(column.name, conversion, cell);
   if (date.ns !== 0 && !column.isSeries) count(column.name, "truncated", cell);
-  return new ExactDate(date);
+  return new NanosecondDate(date);
 }
 
 function typedLiteral(value: BsonValue | undefined, type: ColumnType): BsonValue | undefined {
@@ -128,7 +128,7 @@ function typedLiteral(value: BsonValue | undefined, type: ColumnType): BsonValue
 }
 
 /** The words that count as booleans only in a column that is declared boolean. */
-const truths: ReadonlyMap<string, boolean> = new Map(
+const booleanWords: ReadonlyMap<string, boolean> = new Map(
   Object.entries({ t: true, f: false, yes: true, no: false, 1: true, 0: false }),
 );
 
@@ -138,15 +138,15 @@ function typedValue(
   count: CountConversion,
 ): BsonValue | undefined {
   const { name, type, form } = column;
-  if (type === "boolean") return truths.get(cell.toLowerCase());
+  if (type === "boolean") return booleanWords.get(cell.toLowerCase());
   if (type === "date") {
-    const date = dateInDigits(cell, form.zone) ?? readDate(cell, form);
+    const date = parseCompactDate(cell, form.zone) ?? readDate(cell, form);
     return dateValue(cell, date ?? spreadsheetDay(cell, form), { column, count });
   }
-  if (form.decimal === undefined && ambiguousNumber.test(cell)) return undefined;
+  if (form.decimal === undefined && ambiguousNumberPattern.test(cell)) return undefined;
   // In a column that is declared numeric, +5 and 007 are numbers and not codes.
   const bare = cell.replace(/^(?:\+|(-))?0*(?=\d)/, "$1");
-  const number = writtenNumber(bare, form.decimal ?? ".");
+  const number = parseCellNumber(bare, form.decimal ?? ".");
   const digits = number?.digits ?? (/^-?\d{1,300}$/.test(bare) ? bare : undefined);
   if (digits === undefined) return undefined;
   if (number !== undefined) countNotation(cell, number, { column, count });
@@ -154,7 +154,7 @@ function typedValue(
   if (type === "integer") return number === undefined ? undefined : integerOf(number);
   if (type === "unsigned") {
     if (digits.startsWith("-")) return undefined;
-    if (!isUnsignedOnly(digits)) return number === undefined ? undefined : integerOf(number);
+    if (!needsUint64(digits)) return number === undefined ? undefined : integerOf(number);
     if (!column.isSeries) count(name, "asDecimal", cell);
     return column.isSeries ? BigInt(digits) : parseDecimal(digits);
   }
@@ -167,10 +167,10 @@ function typedValue(
  * Converts a number to an integer. It accepts 5.0, which pandas writes for integer columns with
  * missing values.
  */
-function integerOf(number: WrittenNumber): BsonValue | undefined {
+function integerOf(number: ParsedCellNumber): BsonValue | undefined {
   const isWhole = !number.hasExponent && /^0*$/.test(number.fraction);
   const digits = number.digits.replace(/\.\d*$/, "");
-  const whole = isWhole ? writtenNumber(digits, ".") : number;
+  const whole = isWhole ? parseCellNumber(digits, ".") : number;
   const value = whole === undefined ? undefined : numberValue(whole);
   return typeof value === "bigint" || Number.isSafeInteger(value) ? value : undefined;
 }
@@ -182,14 +182,14 @@ const dayMs = 86_400_000;
 const firstDay = 25_569;
 
 /** Parses the serial day number that a spreadsheet shows when a cell is not formatted as a date. */
-function spreadsheetDay(cell: string, { decimal, zone }: CellForm): CellDate | undefined {
-  const day = Number(writtenNumber(cell, decimal ?? ".")?.digits);
-  if (!isDayNumber(day)) return undefined;
+function spreadsheetDay(cell: string, { decimal, zone }: CellParseOptions): CellDate | undefined {
+  const day = Number(parseCellNumber(cell, decimal ?? ".")?.digits);
+  if (!isSpreadsheetDayNumber(day)) return undefined;
   const wall = { ms: Math.round((day - firstDay) * dayMs), ns: 0, hasZone: false, conversions: [] };
-  const date = zone === undefined ? wall : inZone(wall, zone);
+  const date = zone === undefined ? wall : wallTimeToInstant(wall, zone);
   return { ...date, conversions: ["spreadsheetDay", ...date.conversions] };
 }
 
-export function isDayNumber(value: BsonValue): boolean {
+export function isSpreadsheetDayNumber(value: BsonValue): boolean {
   return typeof value === "number" && value > dayNumbers.min && value < dayNumbers.max;
 }

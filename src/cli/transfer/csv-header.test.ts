@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { csvHeader } from "./csv-header.ts";
+import { detectCsvHeader } from "./csv-header.ts";
 
 const found = [
   ["a,b\n1,2\n", ",", 1, "a b"],
@@ -22,9 +22,9 @@ const found = [
   ["id,tags\n1,a;b\n2,c;d\n3,e;f\n", ",", 1, "id tags"],
 ] as const;
 
-test("csvHeader() finds the separator and the names of the columns", () => {
+test("detectCsvHeader() finds the separator and the names of the columns", () => {
   for (const [text, delimiter, line, names] of found) {
-    const header = csvHeader(text, {});
+    const header = detectCsvHeader(text, {});
     assert.deepEqual(
       [header.delimiter, header.line, header.names.join(" ")],
       [delimiter, line, names],
@@ -32,26 +32,35 @@ test("csvHeader() finds the separator and the names of the columns", () => {
   }
 });
 
-test("csvHeader() requires unique column names", () => {
+test("detectCsvHeader() requires unique column names", () => {
   assert.throws(
-    () => csvHeader("1,Ann,2.5\n2,Bob,3.5\n", {}),
+    () => detectCsvHeader("1,Ann,2.5\n2,Bob,3.5\n", {}),
     /Line 1 has the value 1 where names/,
   );
-  assert.throws(() => csvHeader("id,,n\n1,2,3\n", {}), /Line 1 has no name for column 2: add it/);
-  assert.throws(() => csvHeader("a,b,a\n1,2,3\n", {}), /Line 1 has two columns a/);
-  assert.throws(() => csvHeader("ann@x.org\nbob@x.org\n", {}), /has the value ann@x.org where/);
-  assert.throws(() => csvHeader("", {}), /the input is empty/);
+  assert.throws(
+    () => detectCsvHeader("id,,n\n1,2,3\n", {}),
+    /Line 1 has no name for column 2: add it/,
+  );
+  assert.throws(() => detectCsvHeader("a,b,a\n1,2,3\n", {}), /Line 1 has two columns a/);
+  assert.throws(
+    () => detectCsvHeader("ann@x.org\nbob@x.org\n", {}),
+    /has the value ann@x.org where/,
+  );
+  assert.throws(() => detectCsvHeader("", {}), /the input is empty/);
   const columns = ["id", "name"];
   const expected = { delimiter: ",", line: 0, names: columns, titles: 0 };
-  assert.deepEqual(csvHeader("1,Ann\n", { columns }), expected);
-  assert.equal(csvHeader("a,b,c\nx,y\nz,w\n", {}).line, 1);
-  assert.equal(csvHeader(",n\n0,5\n1,6\n", { columns }).line, 1);
-  assert.equal(csvHeader("a,Ann\nb,Bob\n", { columns }).line, 0);
-  assert.equal(csvHeader("a,n/a\nb,5\n", { columns }).line, 0);
+  assert.deepEqual(detectCsvHeader("1,Ann\n", { columns }), expected);
+  assert.equal(detectCsvHeader("a,b,c\nx,y\nz,w\n", {}).line, 1);
+  assert.equal(detectCsvHeader(",n\n0,5\n1,6\n", { columns }).line, 1);
+  assert.equal(detectCsvHeader("a,Ann\nb,Bob\n", { columns }).line, 0);
+  assert.equal(detectCsvHeader("a,n/a\nb,5\n", { columns }).line, 0);
 });
 
-test("csvHeader() asks for the delimiter if two fit equally well", () => {
+test("detectCsvHeader() asks for the delimiter if two fit equally well", () => {
   const text = "name,a;b\nAnn,x;y\n";
-  assert.throws(() => csvHeader(text, {}), /a comma or a semicolon: pass --delimiter ',' or ';'/);
-  assert.deepEqual(csvHeader(text, { delimiter: ";" }).names, ["name,a", "b"]);
+  assert.throws(
+    () => detectCsvHeader(text, {}),
+    /a comma or a semicolon: pass --delimiter ',' or ';'/,
+  );
+  assert.deepEqual(detectCsvHeader(text, { delimiter: ";" }).names, ["name,a", "b"]);
 });

@@ -3,9 +3,9 @@
  * may precede the header.
  */
 import { CronosError } from "../../base/errors.ts";
-import { unmarkedText } from "./cell-marks.ts";
+import { removeTextApostrophe } from "./cell-marks.ts";
 import { readCell } from "./cell-values.ts";
-import { CsvRows } from "./csv-rows.ts";
+import { CsvRowParser } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";
 
 /** The delimiters that are detected, with their names in messages. */
@@ -39,7 +39,7 @@ export function statedDelimiter(sample: string): string | undefined {
   return /^sep=(.)\r?\n/i.exec(sample)?.[1];
 }
 
-export function csvHeader(sample: string, options: HeaderOptions): CsvHeader {
+export function detectCsvHeader(sample: string, options: HeaderOptions): CsvHeader {
   const stated = statedDelimiter(sample);
   const delimiter = options.delimiter ?? stated ?? delimiterOf(sample);
   const all = rowsOf(sample, delimiter);
@@ -58,7 +58,7 @@ export function csvHeader(sample: string, options: HeaderOptions): CsvHeader {
   }
   checkHeader(header, rows.slice(0, at));
   const names = header.cells.map((name) => {
-    const unmarked = options.isPlain === true ? undefined : unmarkedText(name);
+    const unmarked = options.isPlain === true ? undefined : removeTextApostrophe(name);
     return name === "" ? undefined : (unmarked ?? name).normalize("NFC");
   });
   const twice = names.find((name, place) => name !== undefined && names.indexOf(name) !== place);
@@ -166,7 +166,7 @@ function usualWidth(rows: readonly CsvRow[]): { readonly width: number; readonly
 function rowsOf(sample: string, delimiter: string): CsvRow[] {
   const rows: CsvRow[] = [];
   try {
-    for (const row of new CsvRows(delimiter).read(sample)) {
+    for (const row of new CsvRowParser(delimiter).read(sample)) {
       rows.push(row);
       if (rows.length === ROWS_MAX) break;
     }

@@ -21,7 +21,7 @@ interface RowInProgress {
   readonly isLast: boolean;
 }
 
-export class CsvRows {
+export class CsvRowParser {
   readonly #delimiter: string;
   readonly #bare: RegExp;
   #rest = "";

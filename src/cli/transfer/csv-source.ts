@@ -4,21 +4,21 @@
  */
 import { CronosError, toCronosError } from "../../base/errors.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { unmarkedText } from "./cell-marks.ts";
+import { removeTextApostrophe } from "./cell-marks.ts";
 import { NULL_CELL } from "./cell-values.ts";
 import { ColumnProfile } from "./column-profile.ts";
-import { csvColumns } from "./column-types.ts";
+import { inferCsvColumns } from "./column-types.ts";
 import type { ColumnOptions } from "./column-types.ts";
-import { shownCell } from "./conversions.ts";
+import { cellForMessage } from "./conversions.ts";
 import type { CountConversion } from "./conversions.ts";
-import { counted } from "./counted.ts";
-import { cellValue, isDayNumber } from "./csv-columns.ts";
+import { pluralize } from "./counted.ts";
+import { cellValue, isSpreadsheetDayNumber } from "./csv-columns.ts";
 import type { ColumnType, CsvColumn } from "./csv-columns.ts";
-import { csvHeader, delimiterNames, statedDelimiter } from "./csv-header.ts";
+import { detectCsvHeader, delimiterNames, statedDelimiter } from "./csv-header.ts";
 import type { CsvHeader, HeaderOptions } from "./csv-header.ts";
-import { CsvRows } from "./csv-rows.ts";
+import { CsvRowParser } from "./csv-rows.ts";
 import type { CsvRow } from "./csv-rows.ts";
-import { sampleOf } from "./source-rows.ts";
+import { readTextSample } from "./source-rows.ts";
 import type { RefusedRow, RowSource, SourceRow } from "./source-rows.ts";
 
 /** The number of rows that are examined for hints about column types. */
@@ -46,8 +46,8 @@ export async function csvSource(
   given: CsvOptions,
 ): Promise<RowSource> {
   const options = { ...given, isPlain: given.isPlain === true || given.isAllText === true };
-  const sample = await sampleOf(text());
-  const header = csvHeader(sample, options);
+  const sample = await readTextSample(text());
+  const header = detectCsvHeader(sample, options);
   const isStated = (options.delimiter ?? statedDelimiter(sample)) !== undefined;
   const isGuessed = !isStated && header.names.length > 1;
   noteHeader(header, options);
@@ -55,7 +55,11 @@ export async function csvSource(
   for (const name of options.named ?? []) names[columnOf(name, names)] = name;
   const types = typesOf(names, options);
   const { profiles, first } = await profiled(rowsOf(text(), header), header, options);
-  const columns = csvColumns(names, profiles, { ...options, delimiter: header.delimiter, types });
+  const columns = inferCsvColumns(names, profiles, {
+    ...options,
+    delimiter: header.delimiter,
+    types,
+  });
   const named = columns.map((column, at) => (header.names[at] === undefined ? undefined : column));
   const cellsOf = (at: number): string[] => first.map((row) => row.cells[at] ?? "");
   return {
@@ -101,7 +105,7 @@ async function* rowsOf(
   text: AsyncIterable<string>,
   header: CsvHeader,
 ): AsyncGenerator<CsvRow[], void, undefined> {
-  const rows = new CsvRows(header.delimiter);
+  const rows = new CsvRowParser(header.delimiter);
   const isData = ({ line, cells }: CsvRow): boolean => {
     return line > header.line && cells.some((cell) => cell !== "");
   };
@@ -123,7 +127,8 @@ async function profiled(
       if (first.length < HINT_ROWS) first.push(row);
       for (const [at, cell] of row.cells.entries()) {
         if (cell === "" || missing.includes(cell)) continue;
-        if (isPlain !== true && (cell === NULL_CELL || unmarkedText(cell) !== undefined)) continue;
+        if (isPlain !== true && (cell === NULL_CELL || removeTextApostrophe(cell) !== undefined))
+          continue;
         profiles[at]?.add(cell, row.line, row.written[at] === true);
       }
     }
@@ -133,11 +138,11 @@ async function profiled(
 
 function shapeFault({ cells }: CsvRow, { names }: CsvHeader): string | undefined {
   if (cells.length <= names.findLastIndex((name) => name !== undefined)) {
-    return `it has ${counted(cells.length, "cells")}, and the header ${names.length}`;
+    return `it has ${pluralize(cells.length, "cells")}, and the header ${names.length}`;
   }
   const at = cells.findIndex((cell, place) => cell !== "" && names[place] === undefined);
   if (at < 0) return undefined;
-  return `${shownCell(cells[at] ?? "")} is in column ${at + 1}, which has no name`;
+  return `${cellForMessage(cells[at] ?? "")} is in column ${at + 1}, which has no name`;
 }
 
 interface Reading {
@@ -185,7 +190,7 @@ function valueAt(
     count(name, column.isSeries ? "missing" : "null", cell);
     return null;
   }
-  const unmarked = unmarkedText(cell);
+  const unmarked = removeTextApostrophe(cell);
   if (unmarked === undefined) return cellValue(cell, column, count);
   count(name, "apostrophe", cell);
   return unmarked;
@@ -208,7 +213,7 @@ function hintsOf({ name, type, reason }: CsvColumn, cells: readonly string[]): s
     const flag = `--types '${name}=boolean'`;
     return [`${name} is stored as text. If t and f are true and false, say ${flag}`];
   }
-  const isDays = filled.every((cell) => isDayNumber(Number(cell.replace(",", "."))));
+  const isDays = filled.every((cell) => isSpreadsheetDayNumber(Number(cell.replace(",", "."))));
   if (!isDays || !dateNames.test(name)) return [];
   const flag = `--types '${name}=date'`;
   return [`${name} has numbers. If ${example} is the day of a spreadsheet, say ${flag}`];

@@ -14,7 +14,7 @@ export function withoutFields(document: BsonDocument, ...names: readonly string[
 }
 
 /** The subdocument in a field; empty if there is none. */
-export function documentIn(document: BsonDocument, name: string): BsonDocument {
+export function subdocumentOf(document: BsonDocument, name: string): BsonDocument {
   const value = document.get(name);
   return isDocument(value) ? value : new Map();
 }

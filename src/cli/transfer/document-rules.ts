@@ -13,12 +13,12 @@ import { duplicateKey } from "../../models/documents/duplicate-key.ts";
 import { compileFilter } from "../../mql/filter/compile-filter.ts";
 import type { Filter } from "../../mql/filter/filter.ts";
 import { explainMismatch } from "../../mql/filter/reasons/explain-mismatch.ts";
-import { documentFrom, documentIn } from "./document-fields.ts";
+import { documentFrom, subdocumentOf } from "./document-fields.ts";
 
 const KEYS_MAX = 500_000;
 
 /** The definition of a bucket, with options and indexes in MongoDB's format. */
-export interface RulesGiven {
+export interface DocumentRulesOptions {
   /** The bucket's full name, as "namespace.bucket". */
   readonly place: string;
   readonly options: BsonDocument;
@@ -37,7 +37,7 @@ interface UniqueIndex {
 }
 
 export class DocumentRules {
-  readonly #given: RulesGiven;
+  readonly #given: DocumentRulesOptions;
   readonly #validator: Filter | undefined;
   readonly #unique: readonly UniqueIndex[];
   readonly #ids = new Set<Key>();
@@ -45,12 +45,12 @@ export class DocumentRules {
   #keyCount = 0;
   #isLoaded = false;
   /** Why the unique indexes are no longer checked. */
-  #gap: string | undefined;
+  #uncheckedReason: string | undefined;
 
-  constructor(given: RulesGiven) {
+  constructor(given: DocumentRulesOptions) {
     const { options, indexes, laterIndexes = [] } = given;
     this.#given = given;
-    const validator = documentIn(options, "validator");
+    const validator = subdocumentOf(options, "validator");
     const isOff = options.get("validationLevel") === "off" || validator.size === 0;
     const isEnforced = !isOff && options.get("validationAction") !== "warn";
     this.#validator = isEnforced ? compileFilter(validator, { now: 0 }) : undefined;
@@ -74,7 +74,7 @@ export class DocumentRules {
    */
   invalidity(document: Buffer): string | undefined {
     if (this.#validator?.matches(document) !== false) return undefined;
-    const { text } = explainMismatch(documentIn(this.#given.options, "validator"), document);
+    const { text } = explainMismatch(subdocumentOf(this.#given.options, "validator"), document);
     return `Document failed validation: ${text}`;
   }
 
@@ -95,9 +95,11 @@ export class DocumentRules {
 
   /** The rules that were not applied to all documents. */
   unchecked(): string[] {
-    if (this.#gap === undefined) return [];
+    if (this.#uncheckedReason === undefined) return [];
     const names = this.#unique.map(({ rules }) => rules.index.name);
-    return names.map((name) => `the unique index ${name} of ${this.#given.place} (${this.#gap})`);
+    return names.map(
+      (name) => `the unique index ${name} of ${this.#given.place} (${this.#uncheckedReason})`,
+    );
   }
 
   async #load(): Promise<void> {
@@ -106,16 +108,16 @@ export class DocumentRules {
     try {
       for await (const document of this.#given.stored()) {
         this.#add(document, true);
-        if (this.#gap !== undefined) return;
+        if (this.#uncheckedReason !== undefined) return;
       }
     } catch (error) {
       if (!isCronosError(error, "PERMISSION_DENIED")) throw error;
-      this.#gap = "no access";
+      this.#uncheckedReason = "no access";
     }
   }
 
   #add(document: Buffer, isStored: boolean): string | undefined {
-    if (this.#gap !== undefined || this.#unique.length === 0) return undefined;
+    if (this.#uncheckedReason !== undefined || this.#unique.length === 0) return undefined;
     // The caller handles a repeated _id.
     if (this.#ids.has(idKeyOf(document))) return undefined;
     const found = this.#unique.map((index) => ({ index, ...this.#keysIn(index, document) }));
@@ -131,7 +133,7 @@ export class DocumentRules {
       this.#keyCount += keys.length;
     }
     const { keysMax = KEYS_MAX } = this.#given;
-    if (this.#keyCount + this.#ids.size > keysMax) this.#gap = "too many documents";
+    if (this.#keyCount + this.#ids.size > keysMax) this.#uncheckedReason = "too many documents";
     return undefined;
   }
 
@@ -158,8 +160,8 @@ export class DocumentRules {
 function uniqueIndex(spec: BsonDocument, isLater: boolean): UniqueIndex[] {
   const preparesUnique = !isLater && spec.get("prepareUnique") === true;
   if (!spec.get("unique") && !preparesUnique) return [];
-  const key = documentIn(spec, "key");
-  const optional = (name: string) => (spec.has(name) ? documentIn(spec, name) : undefined);
+  const key = subdocumentOf(spec, "key");
+  const optional = (name: string) => (spec.has(name) ? subdocumentOf(spec, name) : undefined);
   try {
     const rules = new IndexRules({
       id: 0,

@@ -6,12 +6,12 @@ import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { DocumentSink } from "./document-sink.ts";
 import type { DocumentTarget } from "./document-sink.ts";
-import { ServerLink } from "./server-link.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 test("DocumentSink writes each document once, however often it runs", async () => {
   const { ask, fetchPath, close } = await httpDocuments();
-  const link = new ServerLink({ server: new URL((await fetchPath("buckets")).url).origin });
+  const link = new TransferHttpClient({ server: new URL((await fetchPath("buckets")).url).origin });
   const write = async (given: Partial<DocumentTarget>, ...rows: readonly string[]) => {
     const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
     const sink = new DocumentSink(link, { bucket: "b", isDryRun: false, ...given }, tally);
@@ -41,7 +41,7 @@ test("DocumentSink writes each document once, however often it runs", async () =
 
 test("DocumentSink reports a missing id, a duplicate id and a unique index violation", async () => {
   const { ask, fetchPath, close } = await httpDocuments();
-  const link = new ServerLink({ server: new URL((await fetchPath("buckets")).url).origin });
+  const link = new TransferHttpClient({ server: new URL((await fetchPath("buckets")).url).origin });
   await ask("buckets/b/indexes", { body: { key: { u: 1 }, unique: true } });
   const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
   const sink = new DocumentSink(link, { bucket: "b", id: "mail", isDryRun: false }, tally);

@@ -5,8 +5,8 @@
  * same ids.
  */
 import { createHash } from "node:crypto";
-import { errorIn } from "../http-answer.ts";
-import type { ServerLink } from "./server-link.ts";
+import { extractErrorMessage } from "../http-answer.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 import { must } from "../../base/assert.ts";
 import { isCronosError } from "../../base/errors.ts";
 import {
@@ -18,20 +18,20 @@ import { ObjectId } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { bucketPath, bucketRules } from "./bucket-rules.ts";
-import { CountedPart } from "./checkpoint.ts";
+import { CountingCheckpoint } from "./checkpoint.ts";
 import { documentDigest } from "./document-digest.ts";
 import type { DocumentRules } from "./document-rules.ts";
-import { OneAhead } from "./one-ahead.ts";
-import { sortable, SortedLines } from "./sorted-lines.ts";
-import { parseStored } from "./stored-json.ts";
+import { PipelinedSender } from "./one-ahead.ts";
+import { sortableNumber, SortedLines } from "./sorted-lines.ts";
+import { parseStoredDocument } from "./stored-json.ts";
 import type { TransferTally } from "./transfer-tally.ts";
-import { noteUnchecked } from "./unchecked-limits.ts";
+import { noteUncheckedRules } from "./unchecked-limits.ts";
 
 /**
  * The maximum number of documents per batch. The server reports at most this many errors per
  * request.
  */
-export const DOCUMENTS_MAX = 1000;
+export const BATCH_DOCUMENTS_MAX = 1000;
 const CHARACTERS_MAX = 2 * 1024 * 1024;
 /** The number of hex digits in each of the three parts of a generated ObjectId. */
 const PART_DIGITS = 8;
@@ -45,11 +45,11 @@ export interface DocumentTarget {
 }
 
 export class DocumentSink {
-  readonly #link: ServerLink;
+  readonly #link: TransferHttpClient;
   readonly #target: DocumentTarget;
   readonly #tally: TransferTally;
-  readonly #ahead = new OneAhead();
-  readonly #part: CountedPart;
+  readonly #ahead = new PipelinedSender();
+  readonly #part: CountingCheckpoint;
   #places: string[] = [];
   #lines: string[] = [];
   #characters = 0;
@@ -59,11 +59,11 @@ export class DocumentSink {
   #plannedCount = 0;
   #rules: Promise<DocumentRules | undefined> | undefined;
 
-  constructor(link: ServerLink, target: DocumentTarget, tally: TransferTally) {
+  constructor(link: TransferHttpClient, target: DocumentTarget, tally: TransferTally) {
     this.#link = link;
     this.#target = target;
     this.#tally = tally;
-    this.#part = new CountedPart(tally.checkpoint, "rows");
+    this.#part = new CountingCheckpoint(tally.checkpoint, "rows");
   }
 
   /** Adds a document. `place` identifies it in messages, such as "Line 7". */
@@ -80,7 +80,7 @@ export class DocumentSink {
     const line = printExtendedJson(whole, { isCanonical: true });
     this.#lines.push(line);
     this.#characters += line.length;
-    const isFull = this.#places.length >= DOCUMENTS_MAX || this.#characters >= CHARACTERS_MAX;
+    const isFull = this.#places.length >= BATCH_DOCUMENTS_MAX || this.#characters >= CHARACTERS_MAX;
     if (isFull) await this.#flush();
   }
 
@@ -89,7 +89,7 @@ export class DocumentSink {
     await this.#ahead.end();
     if (!this.#target.isDryRun) return;
     this.#predict();
-    noteUnchecked(this.#tally, (await this.#rules)?.unchecked() ?? []);
+    noteUncheckedRules(this.#tally, (await this.#rules)?.unchecked() ?? []);
   }
 
   async #flush(): Promise<void> {
@@ -141,7 +141,7 @@ export class DocumentSink {
         }
       }
       const id = idKey(document);
-      const order = sortable(this.#plannedCount++);
+      const order = sortableNumber(this.#plannedCount++);
       const digests = [documentDigest(document), stored?.get(id) ?? ""];
       this.#planned.add([id, order, ...digests, places[at]].join("\t"));
     }
@@ -180,7 +180,7 @@ export class DocumentSink {
     try {
       for await (const line of this.#link.lines(`${bucketPath(bucket)}/find`, request)) {
         if (line === "") continue;
-        const document = parseStored(line);
+        const document = parseStoredDocument(line);
         stored.set(idKey(document), documentDigest(document));
       }
     } catch (error) {
@@ -216,7 +216,11 @@ export class DocumentSink {
  * lines whose _id already exists.
  */
 export async function sendDocuments(
-  to: { readonly link: ServerLink; readonly target: DocumentTarget; readonly tally: TransferTally },
+  to: {
+    readonly link: TransferHttpClient;
+    readonly target: DocumentTarget;
+    readonly tally: TransferTally;
+  },
   lines: readonly string[],
   placeOf: (index: number) => string,
 ): Promise<number[]> {
@@ -231,8 +235,8 @@ export async function sendDocuments(
   const headers = { "content-type": "application/x-ndjson" };
   const answer = await link.ask(path, { query: { namespace }, headers, body: text });
   const body = await answer.text();
-  if (!answer.ok) throw link.refusal(answer.status, errorIn(body));
-  const { inserted, errors } = JSON.parse(body) as InsertAnswer;
+  if (!answer.ok) throw link.refusal(answer.status, extractErrorMessage(body));
+  const { inserted, errors } = JSON.parse(body) as InsertResponse;
   const taken: number[] = [];
   for (const { index, message } of errors) {
     if (/ index: _id_ /.test(message)) taken.push(index);
@@ -251,7 +255,7 @@ function digestOf(text: string): string {
   return createHash("sha256").update(text).digest("hex").slice(0, PART_DIGITS);
 }
 
-interface InsertAnswer {
+interface InsertResponse {
   readonly inserted: number;
   readonly errors: readonly { readonly index: number; readonly message: string }[];
 }

@@ -12,7 +12,7 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 /** Deserialization options that preserve the BSON type of every field. */
 const exact = { promoteValues: false, promoteLongs: false, bsonRegExp: true } as const;
 
-export function driverDocument(bytes: Buffer): Map<string, unknown> {
+export function toDriverDocument(bytes: Buffer): Map<string, unknown> {
   return inOrder(BSON.deserialize(bytes, exact), readDocument(bytes));
 }
 
@@ -27,6 +27,6 @@ function like(value: unknown, own: BsonValue): unknown {
 }
 
 /** With the option `raw`, a cursor returns the bytes that the server sent. */
-export function asBytes(cursor: AsyncIterable<Document>): AsyncIterable<Buffer> {
+export function asRawCursor(cursor: AsyncIterable<Document>): AsyncIterable<Buffer> {
   return cursor as AsyncIterable<Buffer>;
 }

@@ -6,7 +6,7 @@ import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 import { exportBullmq } from "./export-bullmq.ts";
 import { importBullmq } from "./import-bullmq.ts";
-import { ServerLink } from "./server-link.ts";
+import { TransferHttpClient } from "./server-link.ts";
 
 const at = 4_000_000_000_000;
 const events = [
@@ -24,7 +24,7 @@ const schedules = {
 };
 
 function apiOf(server: string) {
-  const link = new ServerLink({ server });
+  const link = new TransferHttpClient({ server });
   const headers = { "content-type": "application/json" };
   return {
     get: (path: string) => link.text(`/api/v1/topics/mails/${path}`),

@@ -5,10 +5,10 @@
 import { CronosError } from "../../base/errors.ts";
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import { BullmqQueue } from "./bullmq-queue.ts";
-import type { Added, BullJob, RepeatOptions } from "./bullmq-queue.ts";
+import type { AddJobResult, BullJob, RepeatOptions } from "./bullmq-queue.ts";
 import { RedisNodes } from "./redis-nodes.ts";
-import { ServerLink } from "./server-link.ts";
-import type { ServerPlace } from "./server-link.ts";
+import { TransferHttpClient } from "./server-link.ts";
+import type { ServerConnectionOptions } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const PAGE = 500;
@@ -25,7 +25,7 @@ const queueKeys = new Set(
   ).split(" "),
 );
 
-export interface BullmqExportGiven extends ServerPlace {
+export interface BullmqExportFlags extends ServerConnectionOptions {
   readonly topic?: string;
   readonly group?: string;
   readonly prefix?: string;
@@ -69,22 +69,22 @@ interface StoredTopic {
 }
 
 interface Parts {
-  readonly from: ServerLink;
+  readonly from: TransferHttpClient;
   readonly to: BullmqQueue;
   readonly tally: TransferTally;
 }
 
 export async function exportBullmq(
   url: string,
-  given: BullmqExportGiven,
+  given: BullmqExportFlags,
   tally: TransferTally,
 ): Promise<void> {
   const { group, prefix = "bull" } = given;
-  const from = new ServerLink(given);
+  const from = new TransferHttpClient(given);
   const nodes = await RedisNodes.open(url);
   try {
-    const { schedules } = await asked<{ schedules: StoredSchedule[] }>(from, "schedules");
-    const { topics } = await asked<{ topics: StoredTopic[] }>(from, "topics");
+    const { schedules } = await fetchJson<{ schedules: StoredSchedule[] }>(from, "schedules");
+    const { topics } = await fetchJson<{ topics: StoredTopic[] }>(from, "topics");
     const settings = new Map(topics.map((each) => [each.topic, each]));
     for (const topic of topicsOf([...topics, ...schedules], given.topic)) {
       if (topic.includes(":")) {
@@ -112,8 +112,8 @@ export async function exportBullmq(
   }
 }
 
-async function asked<Answer>(
-  from: ServerLink,
+async function fetchJson<Answer>(
+  from: TransferHttpClient,
   path: string,
   query: Readonly<Record<string, string | undefined>> = {},
 ): Promise<Answer> {
@@ -134,7 +134,7 @@ async function copyEvents(
   const query = { topic, group, state: "unfinished", limit: String(PAGE) };
   let after: string | undefined;
   do {
-    const { items, next }: Page = await asked<Page>(from, "events", { ...query, after });
+    const { items, next }: Page = await fetchJson<Page>(from, "events", { ...query, after });
     // An event that was imported from this queue still exists there under its original id, which
     // jobId() would change.
     const there = await to.dataOf(items.map(({ id }) => id));
@@ -159,7 +159,7 @@ async function copyEvents(
   } while (after !== undefined);
 }
 
-function count(added: Added, place: string, tally: TransferTally): void {
+function count(added: AddJobResult, place: string, tally: TransferTally): void {
   if (typeof added === "string") return tally.refuse(place, added);
   if (!added) tally.skipped++;
   tally.wrote(added ? 1 : 0);

@@ -7,10 +7,10 @@ import { parseDecimal } from "../../bson/decimal-text.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import { BsonDate, toBsonDouble } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { needsMark } from "./cell-marks.ts";
+import { needsTextApostrophe } from "./cell-marks.ts";
 import { csvSource } from "./csv-source.ts";
-import { exportTable } from "./export-documents.ts";
-import { ServerLink } from "./server-link.ts";
+import { exportDocumentsAsCsv } from "./export-documents.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const parts = [...`'"=-,.;|%()[]{}/: \n\t01e`, "234", "May", "NA", "null", "\\N", "true", "x"];
@@ -31,13 +31,17 @@ async function isSameAfterImport(rows: readonly (readonly [BsonValue, BsonValue]
     return printExtendedJson(row, { isCanonical: true });
   };
   const lines = rows.map(([_id, a]) => print(new Map(Object.entries({ _id, a }))));
-  const link = new ServerLink({});
+  const link = new TransferHttpClient({});
   link.lines = async function* () {
     yield* lines;
   };
   let table = "";
   const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
-  await exportTable({ link, place: { bucket: "b" } }, async (part) => void (table += part), tally);
+  await exportDocumentsAsCsv(
+    { link, place: { bucket: "b" } },
+    async (part) => void (table += part),
+    tally,
+  );
   async function* text(): AsyncGenerator<string> {
     yield table;
   }
@@ -56,11 +60,11 @@ for (const seed of seeds(1, 20)) {
   });
 }
 
-test("needsMark() protects what a spreadsheet would change, and no ordinary text", () => {
+test("needsTextApostrophe() protects what a spreadsheet would change, and no ordinary text", () => {
   const changed = ["50%", "(5)", "3 May", "SEPT2", "$5", "5 €", "1 1/2", "5 PM", " 5", "#REF!"];
   assert.deepEqual(
-    changed.filter((text) => !needsMark(text)),
+    changed.filter((text) => !needsTextApostrophe(text)),
     [],
   );
-  assert.deepEqual(["May", "Room 5", "A1", "5 kg", "'80s"].filter(needsMark), []);
+  assert.deepEqual(["May", "Room 5", "A1", "5 kg", "'80s"].filter(needsTextApostrophe), []);
 });

@@ -5,9 +5,9 @@ import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { csvSource } from "./csv-source.ts";
 import { DocumentSink } from "./document-sink.ts";
-import { exportLines, exportTable } from "./export-documents.ts";
+import { exportDocumentsAsNdjson, exportDocumentsAsCsv } from "./export-documents.ts";
 import { ndjsonSource } from "./ndjson-source.ts";
-import { ServerLink } from "./server-link.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 /** These values are easily mistaken for other types. */
@@ -23,7 +23,7 @@ const documents = [
 
 test("documents are the same after an export and an import, as lines and as a table", async () => {
   const { ask, fetchPath, close } = await httpDocuments();
-  const link = new ServerLink({ server: new URL((await fetchPath("buckets")).url).origin });
+  const link = new TransferHttpClient({ server: new URL((await fetchPath("buckets")).url).origin });
   const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
   const source = { link, place: { bucket: "a" } };
   const first = new DocumentSink(link, { bucket: "a", isDryRun: false }, tally);
@@ -33,7 +33,7 @@ test("documents are the same after an export and an import, as lines and as a ta
   for (const format of ["csv", "ndjson"] as const) {
     let text = "";
     const write = async (part: string): Promise<void> => void (text += part);
-    await (format === "csv" ? exportTable : exportLines)(source, write, tally);
+    await (format === "csv" ? exportDocumentsAsCsv : exportDocumentsAsNdjson)(source, write, tally);
     // No cell runs as a formula.
     if (format === "csv") assert.doesNotMatch(text, /(?:^|[,"])[=+@]/m);
     async function* parts(): AsyncGenerator<string> {
@@ -62,8 +62,8 @@ async function sorted(answer: string): Promise<unknown[]> {
   return lines.map((line) => JSON.parse(line) as unknown);
 }
 
-test("exportTable() writes amounts as digits, and a plain table without marks", async () => {
-  const link = new ServerLink({});
+test("exportDocumentsAsCsv() writes amounts as digits, and a plain table without marks", async () => {
+  const link = new TransferHttpClient({});
   link.lines = async function* () {
     yield '{"t":"50%","p":{"$numberDecimal":"12.50"}}';
     yield '{"t":null,"p":{"$numberDecimal":"3.99"}}';
@@ -72,7 +72,7 @@ test("exportTable() writes amounts as digits, and a plain table without marks", 
   const table = async (isPlain: boolean): Promise<string> => {
     let text = "";
     const source = { link, place: { bucket: "a" }, isPlain };
-    await exportTable(source, async (part) => void (text += part), tally);
+    await exportDocumentsAsCsv(source, async (part) => void (text += part), tally);
     return text;
   };
   assert.equal(await table(false), "t,p\n'50%,12.50\n\\N,3.99\n");
@@ -80,7 +80,7 @@ test("exportTable() writes amounts as digits, and a plain table without marks", 
 });
 
 test("exports count objects that look like types of Extended JSON, and continue", async () => {
-  const link = new ServerLink({});
+  const link = new TransferHttpClient({});
   link.lines = async function* () {
     yield '{"_id":"a","v":{"$date":"x"}}';
     yield '{"_id":"b","v":[{"$date":"2024-01-31T10:00:00Z"}]}';
@@ -89,9 +89,9 @@ test("exports count objects that look like types of Extended JSON, and continue"
   const source = { link, place: { bucket: "a" }, isPlain: true };
   const parts = new Array<string>();
   const write = async (part: string): Promise<void> => void parts.push(part);
-  const table = await summaryOf((tally) => exportTable(source, write, tally));
+  const table = await summaryOf((tally) => exportDocumentsAsCsv(source, write, tally));
   assert.match(table, /^1 item written, 2 refused\nDocument "a": it has an .*\nDocument "b"/);
   assert.equal(parts.join(""), "_id,v\nc,1.5\n");
-  const lines = await summaryOf((tally) => exportLines(source, write, tally));
+  const lines = await summaryOf((tally) => exportDocumentsAsNdjson(source, write, tally));
   assert.match(lines, /^2 documents with an object .*\n3 items written/);
 });

@@ -7,39 +7,39 @@ import { printDecimal } from "../../bson/decimal-text.ts";
 import { parseExtendedDocument, printExtendedValue } from "../../bson/extended-json.ts";
 import { BsonDate, Decimal128, ObjectId } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { markedText } from "./cell-marks.ts";
+import { addTextApostrophe } from "./cell-marks.ts";
 import { NULL_CELL } from "./cell-values.ts";
 import { ColumnProfile } from "./column-profile.ts";
-import { csvColumns } from "./column-types.ts";
-import { counted } from "./counted.ts";
-import { signedText } from "./line-protocol.ts";
+import { inferCsvColumns } from "./column-types.ts";
+import { pluralize } from "./counted.ts";
+import { stringWithSignedZero } from "./line-protocol.ts";
 import type { WriteText } from "./output.ts";
-import type { ServerLink } from "./server-link.ts";
-import { isMisread, parseStored } from "./stored-json.ts";
+import type { TransferHttpClient } from "./server-link.ts";
+import { isAmbiguousExtendedJson, parseStoredDocument } from "./stored-json.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const lookalike = 'an object that looks like a type of Extended JSON, such as {"$date": "x"}';
 
-export interface DocumentsPlace {
+export interface DocumentSelection {
   readonly bucket: string;
   readonly namespace?: string | undefined;
   /** A query filter as JSON text. */
   readonly filter?: string | undefined;
 }
 
-export async function exportLines(
-  source: { readonly link: ServerLink; readonly place: DocumentsPlace },
+export async function exportDocumentsAsNdjson(
+  source: { readonly link: TransferHttpClient; readonly place: DocumentSelection },
   write: WriteText,
   tally: TransferTally,
 ): Promise<void> {
   let misread = 0;
   for await (const line of documentLines(source.link, source.place)) {
-    if (isMisread(line)) misread++;
+    if (isAmbiguousExtendedJson(line)) misread++;
     await write(`${plainLine(line)}\n`);
     tally.wrote(1);
   }
   if (misread === 0) return;
-  const what = `${counted(misread, "documents")} with ${lookalike}`;
+  const what = `${pluralize(misread, "documents")} with ${lookalike}`;
   tally.note(`${what} cannot be imported unchanged: use export mongodb`);
 }
 
@@ -47,16 +47,20 @@ export async function exportLines(
  * Exports the documents as CSV. With `isPlain`, cells have bare values that do not preserve their
  * types.
  */
-export async function exportTable(
-  source: { readonly link: ServerLink; readonly place: DocumentsPlace; readonly isPlain?: boolean },
+export async function exportDocumentsAsCsv(
+  source: {
+    readonly link: TransferHttpClient;
+    readonly place: DocumentSelection;
+    readonly isPlain?: boolean;
+  },
   write: WriteText,
   tally: TransferTally,
 ): Promise<void> {
   const { link, place, isPlain = false } = source;
   const columns = new Map<string, ColumnContent>();
   for await (const line of documentLines(link, place)) {
-    if (isMisread(line)) {
-      const id = printExtendedValue(parseStored(line).get("_id") ?? null);
+    if (isAmbiguousExtendedJson(line)) {
+      const id = printExtendedValue(parseStoredDocument(line).get("_id") ?? null);
       tally.refuse(`Document ${id}`, `it has ${lookalike}: use export mongodb`);
       continue;
     }
@@ -72,7 +76,7 @@ export async function exportTable(
   const bare = new Set([...columns].flatMap((each) => (hasBareDecimals(...each) ? each[0] : [])));
   await write(`${Array.from(columns.keys(), (name) => textCell(name, isPlain)).join(",")}\n`);
   for await (const line of documentLines(link, place)) {
-    if (isMisread(line)) continue;
+    if (isAmbiguousExtendedJson(line)) continue;
     const document = parseExtendedDocument(line);
     const cells = Array.from(columns, ([name, content]) => {
       const value = document.get(name);
@@ -112,12 +116,12 @@ function amountsWith(known: ColumnContent["amounts"], value: BsonValue): ColumnC
 function hasBareDecimals(name: string, { amounts = [] }: ColumnContent): boolean {
   const profile = new ColumnProfile();
   for (const amount of amounts) profile.add(amount, 1);
-  return csvColumns([name], [profile], { delimiter: "," })[0]?.type === "decimals";
+  return inferCsvColumns([name], [profile], { delimiter: "," })[0]?.type === "decimals";
 }
 
 async function* documentLines(
-  link: ServerLink,
-  { bucket, namespace, filter }: DocumentsPlace,
+  link: TransferHttpClient,
+  { bucket, namespace, filter }: DocumentSelection,
 ): AsyncGenerator<string, void, undefined> {
   const path = `/api/v1/buckets/${encodeURIComponent(bucket)}`;
   let isEmpty = true;
@@ -164,27 +168,27 @@ function cellOf(document: BsonDocument, name: string, content: ColumnContent): s
   const value = document.get(name);
   if (value === undefined) return "";
   if (value === null && content.hasText && !content.hasOthers) return NULL_CELL;
-  if (typeof value !== "string") return quotedCell(valueText(value));
+  if (typeof value !== "string") return quotedCell(cellValueText(value));
   // In a column with other types, write strings as JSON so that an import does not treat the whole
   // column as text.
-  return quotedCell(content.hasOthers ? JSON.stringify(value) : markedText(value));
+  return quotedCell(content.hasOthers ? JSON.stringify(value) : addTextApostrophe(value));
 }
 
 function plainCell(value: BsonValue | undefined): string {
   if (value === undefined || value === null) return "";
   if (typeof value === "string") return textCell(value, true);
-  if (typeof value !== "object") return signedText(value);
+  if (typeof value !== "object") return stringWithSignedZero(value);
   if (value instanceof ObjectId) return value.hex;
-  return value instanceof Decimal128 ? printDecimal(value) : quotedCell(valueText(value));
+  return value instanceof Decimal128 ? printDecimal(value) : quotedCell(cellValueText(value));
 }
 
 export function textCell(text: string, isPlain: boolean): string {
-  if (!isPlain) return quotedCell(markedText(text));
+  if (!isPlain) return quotedCell(addTextApostrophe(text));
   return text === "" ? '""' : quotedCell(text);
 }
 
 /** Formats a value so that readCell() parses it back. */
-export function valueText(value: BsonValue): string {
+export function cellValueText(value: BsonValue): string {
   if (value === null || typeof value === "boolean") return String(value);
   // Write the bare hex digits unless a spreadsheet would mistake them for a number.
   if (value instanceof ObjectId && !/^\d+(?:e\d+)?$/.test(value.hex)) return value.hex;

@@ -8,7 +8,7 @@ import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 import { exportMongodb } from "./export-mongodb.ts";
 import { importMongodb } from "./import-mongodb.ts";
-import type { MongoGiven } from "./mongo-links.ts";
+import type { MongoTransferFlags } from "./mongo-links.ts";
 
 const numbered = new Map<string, unknown>([
   ["10", 1],
@@ -47,7 +47,7 @@ test("exportMongodb() writes to a folder and to a server, and both import unchan
     const indexes = await db.collection(name).listIndexes().toArray();
     return { options: all.map(({ options }) => options), found, indexes };
   };
-  const run = (target: string, given: MongoGiven) => {
+  const run = (target: string, given: MongoTransferFlags) => {
     return summaryOf((tally) => exportMongodb(target, { server, mongo, ...given }, tally));
   };
 

@@ -15,12 +15,12 @@ import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { printExtendedJson } from "../../bson/extended-json.ts";
 import { copyCollection } from "./copy-collection.ts";
-import { documentPlace, insertBatch } from "./insert-batch.ts";
+import { documentLabel, prepareInsertBatch } from "./insert-batch.ts";
 import { serverCollections } from "./mongo-collections.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
 import { documentFrom } from "./document-fields.ts";
-import { isMongoUrl, openMongodb, openOwnMongo } from "./mongo-links.ts";
-import type { MongoGiven } from "./mongo-links.ts";
+import { isMongoUrl, openMongodb, openCronosMongoClient } from "./mongo-links.ts";
+import type { MongoTransferFlags } from "./mongo-links.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /**
@@ -33,13 +33,13 @@ type Collections = AsyncIterable<MongoCollection>;
 
 export async function exportMongodb(
   target: string,
-  given: MongoGiven,
+  given: MongoTransferFlags,
   tally: TransferTally,
 ): Promise<void> {
   if (given.db !== undefined && given.namespace === undefined) {
     throw new CronosError("INVALID_ARGUMENT", "With --db say which namespace: --namespace name");
   }
-  const from = await openOwnMongo(given);
+  const from = await openCronosMongoClient(given);
   let to: MongoClient | undefined;
   try {
     const collections = collectionsOf(from, given, tally);
@@ -56,7 +56,7 @@ export async function exportMongodb(
 
 async function* collectionsOf(
   from: MongoClient,
-  { namespace, db }: MongoGiven,
+  { namespace, db }: MongoTransferFlags,
   tally: TransferTally,
 ): Collections {
   const selection = { wanted: namespace, tally, isMongodb: false };
@@ -70,9 +70,9 @@ async function* collectionsOf(
 
 function senderTo(db: Db, collection: MongoCollection, tally: TransferTally) {
   return (batch: readonly Buffer[]) => {
-    const { others, send } = insertBatch(collection, batch);
+    const { others, send } = prepareInsertBatch(collection, batch);
     const reason = "it has a value that the driver would change: export a folder";
-    for (const document of others) tally.refuse(documentPlace(collection, document), reason);
+    for (const document of others) tally.refuse(documentLabel(collection, document), reason);
     return () => send(db, tally);
   };
 }

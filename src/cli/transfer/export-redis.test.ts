@@ -8,7 +8,7 @@ import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 import { exportRedis } from "./export-redis.ts";
 import { importRedis } from "./import-redis.ts";
-import { openOwnResp, openRedis } from "./redis-links.ts";
+import { openCronosRespClient, openRedis } from "./redis-links.ts";
 import type { RespLink } from "./resp-link.ts";
 
 const dayMs = 86_400_000;
@@ -31,7 +31,8 @@ test("exportRedis() writes to a server, and a dump that Redis and an import can 
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-rdb-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const { resp } = await wholeServer(t);
-  const own = (namespace: string) => openOwnResp({ resp, namespace }, { createsNamespace: true });
+  const own = (namespace: string) =>
+    openCronosRespClient({ resp, namespace }, { createsNamespace: true });
   const link = await own("shop");
   await link.run([
     ["SET", binary, binary],

@@ -7,10 +7,15 @@ import { DATABASE_COUNT } from "../../models/namespaces/databases.ts";
 import { RespError } from "../reply-reader.ts";
 import { withOutput } from "./output.ts";
 import { readRedis } from "./read-redis.ts";
-import { LIBRARIES_NOT_COPIED, shownKey } from "./redis-keys.ts";
+import { LIBRARIES_NOT_COPIED, keyForMessage } from "./redis-keys.ts";
 import type { DatabaseStart, RedisKey } from "./redis-keys.ts";
-import { isRedisUrl, namedDatabase, openOwnResp, renumbered } from "./redis-links.ts";
-import type { RedisGiven } from "./redis-links.ts";
+import {
+  isRedisUrl,
+  explicitDatabaseNumber,
+  openCronosRespClient,
+  renumberedDatabaseNote,
+} from "./redis-links.ts";
+import type { RedisTransferFlags } from "./redis-links.ts";
 import { RedisNodes } from "./redis-nodes.ts";
 import type { RespLink } from "./resp-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
@@ -21,20 +26,20 @@ type Exported = AsyncGenerator<RedisKey | DatabaseStart, void>;
 
 export async function exportRedis(
   target: string,
-  given: RedisGiven,
+  given: RedisTransferFlags,
   tally: TransferTally,
 ): Promise<void> {
-  const database = namedDatabase(target, given);
+  const database = explicitDatabaseNumber(target, given);
   if (target === "-" && process.stdout.isTTY) {
     const text = "A terminal cannot show a dump: name a file such as dump.rdb, or a server";
     throw new CronosError("INVALID_ARGUMENT", text);
   }
-  const from = await openOwnResp(given, { createsNamespace: false });
+  const from = await openCronosRespClient(given, { createsNamespace: false });
   const keys = keysOf(from, database === undefined ? DATABASE_COUNT : 1, tally);
   let to: RedisNodes | undefined;
   try {
     if (database !== undefined && database > 0 && given.namespace === undefined) {
-      tally.note(renumbered(0, database));
+      tally.note(renumberedDatabaseNote(0, database));
     }
     const [libraries] = await from.run([["FUNCTION", "LIST"]]);
     if (Array.isArray(libraries) && libraries.length > 0) tally.note(LIBRARIES_NOT_COPIED);
@@ -62,7 +67,7 @@ async function* keysOf(from: RespLink, databases: number, tally: TransferTally):
     for await (const { keys } of readRedis(from, { now: Date.now })) {
       for await (const key of keys) {
         if (announced !== database) yield { database: (announced = database) };
-        if ("kind" in key) tally.refuse(`Key ${shownKey(key.key)}`, `it is ${key.kind}`);
+        if ("kind" in key) tally.refuse(`Key ${keyForMessage(key.key)}`, `it is ${key.kind}`);
         else yield key;
       }
     }

@@ -5,9 +5,9 @@ import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { copyInflux } from "./copy-influx.ts";
 import { runExport } from "./run-export.ts";
 import { exportPoints, exportQuery } from "./export-series.ts";
-import type { QueryPlace } from "./export-series.ts";
-import { LineFile } from "./line-file.ts";
-import { ServerLink } from "./server-link.ts";
+import type { QueryExportOptions } from "./export-series.ts";
+import { LineProtocolImporter } from "./line-file.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const lines = String.raw`a\ b\,c,t\ 1=x\,\ y\=z f=1,i=9007199254740993i,s="=q\"uo\\te",e="" 17
@@ -18,8 +18,8 @@ test("exportPoints() writes a file that imports to an identical database", async
   const source = await influxServer();
   const target = await influxServer();
   const place = { host: "127.0.0.1", port: 0 };
-  const link = new ServerLink({ server: await source.server.listen(place) });
-  const to = new ServerLink({ server: await target.server.listen(place) });
+  const link = new TransferHttpClient({ server: await source.server.listen(place) });
+  const to = new TransferHttpClient({ server: await target.server.listen(place) });
   const ask = (q: string) => `/query?db=home&epoch=ns&q=${encodeURIComponent(q)}`;
   await source.post(ask("CREATE DATABASE home"), "");
   await source.post(
@@ -38,7 +38,7 @@ test("exportPoints() writes a file that imports to an identical database", async
   async function* parts(): AsyncGenerator<Buffer> {
     yield Buffer.from(text);
   }
-  await new LineFile(to, { isDryRun: false }, tally).write(parts);
+  await new LineProtocolImporter(to, { isDryRun: false }, tally).write(parts);
   assert.match(
     tally.summary(),
     /^Continuous query q of home\nhome.a b,c has texts with line ends.*\n6 points written\n$/,
@@ -47,7 +47,7 @@ test("exportPoints() writes a file that imports to an identical database", async
   for (const q of [...questions, "SHOW FIELD KEYS", "SHOW CONTINUOUS QUERIES"]) {
     assert.equal(await target.post(ask(q), ""), await source.post(ask(q), ""));
   }
-  const read = async (query: string, format: QueryPlace["format"]): Promise<string> => {
+  const read = async (query: string, format: QueryExportOptions["format"]): Promise<string> => {
     text = "";
     await exportQuery({ link, database: "home", query, format }, write, tally);
     return text;
@@ -71,8 +71,8 @@ test("a copy and an export add no policy to those of the source", async () => {
   const source = await influxServer();
   const target = await influxServer();
   const place = { host: "127.0.0.1", port: 0 };
-  const from = new ServerLink({ server: await source.server.listen(place) });
-  const to = new ServerLink({ server: await target.server.listen(place) });
+  const from = new TransferHttpClient({ server: await source.server.listen(place) });
+  const to = new TransferHttpClient({ server: await target.server.listen(place) });
   const ask = (q: string) => `/query?q=${encodeURIComponent(q)}`;
   const show = ask("SHOW RETENTION POLICIES ON home");
   await source.post(ask('CREATE DATABASE home WITH DURATION 30d NAME "a month"'), "");
@@ -86,7 +86,9 @@ test("a copy and an export add no policy to those of the source", async () => {
     yield Buffer.from(text);
   }
   const importFile = () => {
-    return summaryOf((tally) => new LineFile(to, { isDryRun: false }, tally).write(parts));
+    return summaryOf((tally) =>
+      new LineProtocolImporter(to, { isDryRun: false }, tally).write(parts),
+    );
   };
   await target.post(ask("DROP DATABASE home"), "");
   await importFile();
@@ -101,9 +103,14 @@ test("a copy and an export add no policy to those of the source", async () => {
 test("exportQuery() adds the measurement if there can be several, and reports types that cells do not show", async (t) => {
   const { server, post } = await influxServer();
   t.after(() => server.close());
-  const link = new ServerLink({ server: await server.listen({ host: "127.0.0.1", port: 0 }) });
+  const link = new TransferHttpClient({
+    server: await server.listen({ host: "127.0.0.1", port: 0 }),
+  });
   await post("/write?db=db&precision=s", "cpu v=1 1\nmem v=2 1\nnet n=7u 1");
-  const read = async (query: string, format: QueryPlace["format"] = "csv"): Promise<string> => {
+  const read = async (
+    query: string,
+    format: QueryExportOptions["format"] = "csv",
+  ): Promise<string> => {
     let text = "";
     const write = async (part: string): Promise<void> => void (text += part);
     const place = { link, database: "db", query, format };

@@ -1,22 +1,22 @@
 /** Exports a database's points as line protocol, and query results as CSV or NDJSON. */
 import { continuousQueries } from "./continuous-queries.ts";
 import { textCell } from "./export-documents.ts";
-import { signedText } from "./line-protocol.ts";
+import { stringWithSignedZero } from "./line-protocol.ts";
 import type { WriteText } from "./output.ts";
-import { tablesIn } from "./query-chunk.ts";
+import { parseQueryChunk } from "./query-chunk.ts";
 import { readPoints } from "./read-points.ts";
 import {
   allFieldTypes,
   chosenDatabases,
   databaseStatement,
-  firstKind,
+  preferredFieldKind,
   policyStatement,
   quotedName,
-  valuesOf,
+  queryRows,
 } from "./series-schema.ts";
 import type { FieldKind } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
-import { reportSetTypes } from "./set-type-losses.ts";
+import type { TransferHttpClient } from "./server-link.ts";
+import { reportSetTypeLosses } from "./set-type-losses.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Source, Statement } from "../../influxql/ast.ts";
@@ -32,14 +32,17 @@ const LINE_ENDS =
 
 /** Writes policies, continuous queries and points in the format of `influx_inspect export`. */
 export async function exportPoints(
-  { link, database: wanted }: { readonly link: ServerLink; readonly database: string | undefined },
+  {
+    link,
+    database: wanted,
+  }: { readonly link: TransferHttpClient; readonly database: string | undefined },
   write: WriteText,
   tally: TransferTally,
 ): Promise<void> {
   const policiesOf = new Map<string, readonly string[][]>();
   for (const database of await chosenDatabases(link, wanted)) {
     const show = `SHOW RETENTION POLICIES ON ${quotedName(database)}`;
-    policiesOf.set(database, await valuesOf(link, show));
+    policiesOf.set(database, await queryRows(link, show));
   }
   await write("# DDL\n");
   for (const [database, policies] of policiesOf) {
@@ -61,7 +64,7 @@ export async function exportPoints(
   await write("# DML\n");
   for (const [database, policies] of policiesOf) {
     await write(`# CONTEXT-DATABASE:${database}\n`);
-    const measurements = await valuesOf(link, `SHOW MEASUREMENTS ON ${quotedName(database)}`);
+    const measurements = await queryRows(link, `SHOW MEASUREMENTS ON ${quotedName(database)}`);
     for (const [policy = ""] of policies) {
       await write(`# CONTEXT-RETENTION-POLICY:${policy}\n`);
       for (const [measurement = ""] of measurements) {
@@ -74,11 +77,11 @@ export async function exportPoints(
       }
     }
   }
-  await reportSetTypes(link, wanted, tally);
+  await reportSetTypeLosses(link, wanted, tally);
 }
 
-export interface QueryPlace {
-  readonly link: ServerLink;
+export interface QueryExportOptions {
+  readonly link: TransferHttpClient;
   readonly database: string | undefined;
   readonly query: string;
   readonly format: "csv" | "ndjson";
@@ -90,7 +93,7 @@ export interface QueryPlace {
  * can return several.
  */
 export async function exportQuery(
-  { link, database: db, query: q, format, isPlain = false }: QueryPlace,
+  { link, database: db, query: q, format, isPlain = false }: QueryExportOptions,
   write: WriteText,
   tally: TransferTally,
 ): Promise<void> {
@@ -101,7 +104,7 @@ export async function exportQuery(
   const flags = new Set<string>();
   let header: string | undefined;
   for await (const text of link.lines("/query", { query: { db, q } })) {
-    for (const table of tablesIn(text, link)) {
+    for (const table of parseQueryChunk(text, link)) {
       const { name: measurement = "", tags = {}, columns, values = [] } = table;
       if (!types.has(measurement) && database !== undefined && measurement !== "") {
         types.set(measurement, await allFieldTypes(link, { database, measurement }));
@@ -143,7 +146,7 @@ interface TableKinds {
  */
 function noteKinds(table: TableKinds, flags: Set<string>, tally: TransferTally): void {
   for (const [at, kinds] of table.kinds.entries()) {
-    const [name = "", kind] = [table.names[at], firstKind(kinds)];
+    const [name = "", kind] = [table.names[at], preferredFieldKind(kinds)];
     if (kind === "unsigned") flags.add(`${name}=unsigned`);
     if (kind === "string") flags.add(`${name}=text`);
     if (kinds.length < 2) continue;
@@ -216,7 +219,7 @@ function jsonRow(
  * Formats a number. Whole values of a float field get ".0", so that they are imported as floats.
  */
 function numberText(value: unknown, isFloat: boolean | undefined): string {
-  const text = typeof value === "object" ? JSON.stringify(value) : signedText(value);
+  const text = typeof value === "object" ? JSON.stringify(value) : stringWithSignedZero(value);
   return isFloat === true && /^-?\d+$/.test(text) ? `${text}.0` : text;
 }
 

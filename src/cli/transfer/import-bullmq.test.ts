@@ -6,9 +6,9 @@ import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 import { exportBullmq } from "./export-bullmq.ts";
 import { importBullmq } from "./import-bullmq.ts";
-import type { BullmqGiven } from "./import-bullmq.ts";
+import type { BullmqImportFlags } from "./import-bullmq.ts";
 import { openRedis } from "./redis-links.ts";
-import { ServerLink } from "./server-link.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 interface Named {
@@ -30,8 +30,8 @@ test("importBullmq() converts jobs to events and job schedulers to schedules", a
   await queue.upsertJobScheduler("few", { every: 60_000, limit: 5 }, { name: "tick" });
   await queue.close();
   const { http: server } = await wholeServer(t);
-  const ask = (path: string) => new ServerLink({ server }).text(`/api/v1/${path}`);
-  const run = async (given: BullmqGiven): Promise<string> => {
+  const ask = (path: string) => new TransferHttpClient({ server }).text(`/api/v1/${path}`);
+  const run = async (given: BullmqImportFlags): Promise<string> => {
     const tally = new TransferTally("events", { write: undefined, now: () => 0 });
     await importBullmq(`redis://127.0.0.1:${port}`, { server, ...given }, tally);
     return tally.summary();
@@ -115,7 +115,7 @@ test("importBullmq() keeps repeatable jobs of BullMQ 4 and 5, and their retries"
   const overdue = { pattern: "* * * * * *", limit: 1000 };
   await link.run([...repeatKeys(4, repeat, start), ...repeatKeys(5, overdue, Date.UTC(2020, 0))]);
   const { http: server } = await wholeServer(t);
-  const ask = (path: string) => new ServerLink({ server }).text(`/api/v1/${path}`);
+  const ask = (path: string) => new TransferHttpClient({ server }).text(`/api/v1/${path}`);
   const run = () =>
     summaryOf((tally) => {
       return importBullmq(url, { server, timeZone: "Asia/Tokyo" }, tally);
@@ -133,7 +133,7 @@ test("importBullmq() keeps repeatable jobs of BullMQ 4 and 5, and their retries"
   const path = "/api/v1/topics/v5/schedules/6edba54ec0cc5d3d2373f09b781e3815";
   const body = JSON.stringify({ cron: overdue.pattern, endAt, payload: "{}" });
   const headers = { "content-type": "application/json" };
-  await new ServerLink({ server }).text(path, { method: "PUT", headers, body });
+  await new TransferHttpClient({ server }).text(path, { method: "PUT", headers, body });
   const [job] = (await link.ask(["ZRANGE", "bull:v4:delayed", 0, 0])) as Buffer[];
   await link.ask(["HSET", `bull:v4:${job}`, "data", "[2]"]);
   assert.match(await run(), /2 skipped .*, 1 refused\nJob .* of v4: another event has its id/);
@@ -198,7 +198,7 @@ test("importBullmq() keeps a changed next run, and the results of children", asy
   await link.ask(["HSET", "bull:q:sum:processed", "bull:c:1", '{"total":42}']);
   await link.ask(["HSET", "bull:q:large:processed", "bull:c:2", "1".repeat(70_000)]);
   const { http: server } = await wholeServer(t);
-  const ask = (path: string) => new ServerLink({ server }).text(`/api/v1/${path}`);
+  const ask = (path: string) => new TransferHttpClient({ server }).text(`/api/v1/${path}`);
   const summary = await summaryOf((tally) => importBullmq(url, { server }, tally));
   assert.match(summary, /3 jobs of q: the next run .*\n1 job of q: the results of the children/);
   assert.match(summary, /\n4 items written, 1 refused\nJob large of q: the results of its/);

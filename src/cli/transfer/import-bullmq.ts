@@ -19,22 +19,27 @@ import {
   PRIORITY_MAX,
 } from "../../models/events/messages/event-error.ts";
 import { checkTimeZone } from "../../models/events/timing/time-zone.ts";
-import { JobLosses, statesOf } from "./bullmq-job-state.ts";
+import { BullmqLossCounter, readJobStates } from "./bullmq-job-state.ts";
 import { JobRetries } from "./bullmq-retries.ts";
-import { offsetOf, optionsOf, ruleOf, scheduleName } from "./bullmq-schedule.ts";
-import type { Fields } from "./bullmq-schedule.ts";
+import {
+  repeatOffsetMs,
+  parseJobOptions,
+  repeatableToCronRule,
+  scheduleName,
+} from "./bullmq-schedule.ts";
+import type { RedisHashFields } from "./bullmq-schedule.ts";
 import { BullmqTarget } from "./bullmq-target.ts";
 import type { JobEvent } from "./bullmq-target.ts";
-import { counted } from "./counted.ts";
+import { pluralize } from "./counted.ts";
 import { RedisNodes } from "./redis-nodes.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
 import type { RespLink } from "./resp-link.ts";
-import type { TransferGiven } from "./transfer-options.ts";
+import type { TransferFlags } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const PAGE = 500;
-export const SCORES_PER_MS = 4096;
+export const DELAYED_SCORES_PER_MS = 4096;
 const BATCH_BYTES = 4 * 1024 * 1024;
 /**
  * A run that is due within this time is imported as an event, because its schedule might be created
@@ -44,7 +49,7 @@ const SOON_MS = 5_000;
 /** BullMQ computes the due time of a run from a delay, so it can be slightly off. */
 const DUE_ERROR_MS_MAX = 100;
 
-export interface BullmqGiven extends TransferGiven {
+export interface BullmqImportFlags extends TransferFlags {
   readonly queue?: string;
   readonly prefix?: string;
   readonly timeZone?: string;
@@ -58,7 +63,7 @@ interface Parts {
 
 export async function importBullmq(
   url: string,
-  given: BullmqGiven,
+  given: BullmqImportFlags,
   tally: TransferTally,
 ): Promise<void> {
   const { queue, prefix = "bull", timeZone } = given;
@@ -132,7 +137,7 @@ interface Job {
   readonly id: string;
   /** The due time, or undefined if the job is already due. */
   readonly at: number | undefined;
-  readonly fields: Fields;
+  readonly fields: RedisHashFields;
 }
 
 /** Yields the delayed and waiting jobs in batches of limited size. */
@@ -149,7 +154,7 @@ async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], 
       if (!isSorted) found.reverse();
       const jobs = found.flatMap((id, at) => {
         if (isSorted && at % 2 !== 0) return [];
-        const dueAt = Math.floor(Number(found[at + 1]) / SCORES_PER_MS);
+        const dueAt = Math.floor(Number(found[at + 1]) / DELAYED_SCORES_PER_MS);
         return [{ id, at: state === "delayed" ? dueAt : undefined }];
       });
       const sizes = await from.run(jobs.map(({ id }) => ["HSTRLEN", `${keys}${id}`, "data"]));
@@ -176,7 +181,7 @@ async function* jobsOf({ keys }: Source, from: RespLink): AsyncGenerator<Job[], 
 async function copyRetries(source: Source, { from, to, tally }: Parts): Promise<void> {
   const retries = new JobRetries();
   for await (const jobs of jobsOf(source, from)) {
-    for (const { fields } of jobs) retries.add(optionsOf(fields));
+    for (const { fields } of jobs) retries.add(parseJobOptions(fields));
   }
   if (retries.isEmpty && (await from.ask(["ZCARD", `${source.keys}repeat`])) === 0) return;
   const settings = await to.openTopic(source.topic, retries.mostCommon());
@@ -210,14 +215,14 @@ async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<strin
   for (const id of active) tally.refuse(`Job ${id} of ${topic}`, "it is active in a worker");
   for (const state of ["completed", "failed"]) {
     const count = Number(await from.ask(["ZCARD", `${keys}${state}`]));
-    const jobs = counted(count, `${state} jobs`);
+    const jobs = pluralize(count, `${state} jobs`);
     if (count > 0) tally.note(`${jobs} of ${topic} ${count === 1 ? "is" : "are"} not copied`);
   }
   const nextRuns = new Map<string, NextRun>();
-  const losses = new JobLosses();
+  const losses = new BullmqLossCounter();
   for await (const jobs of jobsOf(source, from)) {
     const events: JobEvent[] = [];
-    const states = await statesOf(
+    const states = await readJobStates(
       from,
       jobs.map(({ id }) => `${keys}${id}`),
     );
@@ -258,7 +263,7 @@ async function copyJobs(source: Source, parts: Parts): Promise<ReadonlyMap<strin
 interface NextRun {
   /** The key of its scheduler. */
   readonly key: string;
-  readonly fields: Fields;
+  readonly fields: RedisHashFields;
   readonly eventId: string;
   /** True if the run is imported as an event, so that its schedule must not publish it. */
   readonly isTaken: boolean;
@@ -282,7 +287,10 @@ async function nextRunOf(
   }
   const own = fieldsOf(await from.ask(["HGETALL", `${keys}repeat:${key}`]));
   // A run that was overdue when it was added is due at once.
-  const planned = Math.max(next + offsetOf(own, fields), Number(fields.get("timestamp") ?? 0));
+  const planned = Math.max(
+    next + repeatOffsetMs(own, fields),
+    Number(fields.get("timestamp") ?? 0),
+  );
   const isMoved = Math.abs(at - planned) > DUE_ERROR_MS_MAX;
   const isChanged = isMoved || !isDeepStrictEqual(contentOf(fields), templateOf(own, fields));
   const isTaken = isChanged || at < Date.now() + SOON_MS;
@@ -295,13 +303,13 @@ async function nextRunOf(
  * Returns the content of the scheduler's future runs. The priority comes from the options, because
  * changePriority() affects only one job and leaves them unchanged.
  */
-function templateOf(own: Fields, job: Fields | undefined) {
+function templateOf(own: RedisHashFields, job: RedisHashFields | undefined) {
   const fields = new Map([...(job ?? []), ...own]);
-  const priority = optionsOf(own).priority ?? optionsOf(job).priority ?? 0;
+  const priority = parseJobOptions(own).priority ?? parseJobOptions(job).priority ?? 0;
   return contentOf(fields.set("priority", String(priority)));
 }
 
-function jobFault(topic: string, event: JobEvent, fields: Fields): string | undefined {
+function jobFault(topic: string, event: JobEvent, fields: RedisHashFields): string | undefined {
   if (fields.has("defa")) return `it is going to fail without running: ${fields.get("defa")}`;
   const bytes = Buffer.byteLength(topic + event.id + Object.entries(event.meta ?? {}).join());
   if (bytes <= META_BYTES_MAX) return sizeFault(event.id, event.payload);
@@ -323,7 +331,7 @@ function sizeFault(id: string, payload: string): string | undefined {
   return `its id has ${characters} characters: expected at most ${ID_CHARACTERS_MAX}`;
 }
 
-function contentOf(fields: Fields) {
+function contentOf(fields: RedisHashFields) {
   const name = fields.get("name");
   const priority = -Math.min(priorityOf(fields), PRIORITY_MAX);
   return {
@@ -334,8 +342,8 @@ function contentOf(fields: Fields) {
 }
 
 /** Returns the priority of a job, or of a scheduler, which stores it only in its job options. */
-function priorityOf(fields: Fields): number {
-  return Math.ceil(Number(fields.get("priority") ?? optionsOf(fields).priority)) || 0;
+function priorityOf(fields: RedisHashFields): number {
+  return Math.ceil(Number(fields.get("priority") ?? parseJobOptions(fields).priority)) || 0;
 }
 
 interface Schedulers extends Source {
@@ -361,7 +369,16 @@ async function copySchedulers(source: Schedulers, { from, to, tally }: Parts): P
     const jobName = /^[\da-f]{32}$/.test(key) ? ` (${content.meta?.name})` : "";
     const place = `Scheduler ${key}${jobName} of ${topic}`;
     const imported = rules?.get(name);
-    const result = ruleOf({ own, job, next, isNextTaken, movedTo, isBefore6, timeZone, imported });
+    const result = repeatableToCronRule({
+      own,
+      job,
+      next,
+      isNextTaken,
+      movedTo,
+      isBefore6,
+      timeZone,
+      imported,
+    });
     if (result === undefined) tally.note(`${place} has no further runs, and is not copied`);
     else if (typeof result === "string") tally.refuse(place, result);
     else {

@@ -5,16 +5,16 @@
 import { isCronosError } from "../../base/errors.ts";
 import { copyInflux } from "./copy-influx.ts";
 import { copyUsers } from "./copy-users.ts";
-import { LineFile } from "./line-file.ts";
+import { LineProtocolImporter } from "./line-file.ts";
 import { repeatableInput } from "./repeatable-input.ts";
-import { databases as databasesOf } from "./series-schema.ts";
-import { ServerLink } from "./server-link.ts";
-import { reportSetTypes } from "./set-type-losses.ts";
+import { listDatabases as databasesOf } from "./series-schema.ts";
+import { TransferHttpClient } from "./server-link.ts";
+import { reportSetTypeLosses } from "./set-type-losses.ts";
 import { subscriptionsOf } from "./subscriptions.ts";
-import type { TransferGiven } from "./transfer-options.ts";
+import type { TransferFlags } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-export interface InfluxGiven extends TransferGiven {
+export interface InfluxImportFlags extends TransferFlags {
   readonly db?: string;
   readonly policy?: string;
   readonly precision?: string;
@@ -22,21 +22,21 @@ export interface InfluxGiven extends TransferGiven {
 
 export async function importInflux(
   source: string,
-  given: InfluxGiven,
+  given: InfluxImportFlags,
   tally: TransferTally,
 ): Promise<void> {
   const { db: database, policy, precision, dryRun: isDryRun = false } = given;
-  const to = new ServerLink(given);
+  const to = new TransferHttpClient(given);
   if (/^https?:\/\//.test(source)) {
-    const from = new ServerLink({ server: source });
-    const isAbsent = isDryRun && !(await answers(to, tally));
+    const from = new TransferHttpClient({ server: source });
+    const isAbsent = isDryRun && !(await isReachable(to, tally));
     const databases = await copyInflux({ from, to, database, isDryRun, isAbsent }, tally);
     const wanted = await subscriptionsOf(from, database, tally);
     const known = isAbsent || wanted.length === 0 ? [] : await subscriptionsOf(to, database, tally);
     for (const place of wanted.filter((each) => !known.includes(each))) {
       tally.refuse(place, "it would send points to other hosts: use CREATE SUBSCRIPTION if needed");
     }
-    await reportSetTypes(from, database, tally);
+    await reportSetTypeLosses(from, database, tally);
     const isWholeServer = database === undefined;
     return copyUsers({ from, to, databases, isWholeServer, isDryRun, isAbsent }, tally);
   }
@@ -48,13 +48,13 @@ export async function importInflux(
   };
   const input = await repeatableInput(source, tally.read);
   try {
-    await new LineFile(to, target, tally).write(() => input.read());
+    await new LineProtocolImporter(to, target, tally).write(() => input.read());
   } finally {
     input.close();
   }
 }
 
-async function answers(link: ServerLink, tally: TransferTally): Promise<boolean> {
+async function isReachable(link: TransferHttpClient, tally: TransferTally): Promise<boolean> {
   try {
     await databasesOf(link);
     return true;

@@ -13,7 +13,7 @@ import { printExtendedValue } from "../../bson/extended-json.ts";
 import { exportMongodb } from "./export-mongodb.ts";
 import { importMongodb } from "./import-mongodb.ts";
 import { listCollections, listIndexes } from "./mongo-definitions.ts";
-import type { MongoGiven } from "./mongo-links.ts";
+import type { MongoTransferFlags } from "./mongo-links.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const database = await MongoDatabase.start();
@@ -31,7 +31,7 @@ const documents = [
   { _id: 2, n: 7, at: new Date(0) },
 ];
 
-async function run(from: string, given: MongoGiven): Promise<string> {
+async function run(from: string, given: MongoTransferFlags): Promise<string> {
   const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
   const own = { server: database.server.url("/"), mongo: database.address };
   await importMongodb(from, { ...own, ...given }, tally);
@@ -168,7 +168,7 @@ function dumpOf(t: TestContext, files: Readonly<Record<string, object>>): string
 }
 
 /** Runs the import and returns its summary, which a dry run must predict. */
-async function predictedRun(from: string, given: MongoGiven = {}): Promise<string> {
+async function predictedRun(from: string, given: MongoTransferFlags = {}): Promise<string> {
   const predicted = await run(from, { ...given, dryRun: true });
   assert.equal(await run(from, given), predicted);
   return predicted;

@@ -11,18 +11,18 @@ import { printExtendedJson } from "../../bson/extended-json.ts";
 import { DOCUMENT_BYTES_MAX, withId } from "../../models/documents/bucket-writer.ts";
 import { copyCollection } from "./copy-collection.ts";
 import type { CollectionTarget } from "./copy-collection.ts";
-import { counted } from "./counted.ts";
+import { pluralize } from "./counted.ts";
 import { sendDocuments } from "./document-sink.ts";
-import { documentPlace, insertBatch } from "./insert-batch.ts";
+import { documentLabel, prepareInsertBatch } from "./insert-batch.ts";
 import { folderCollections, serverCollections } from "./mongo-collections.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
-import { hasAccounts } from "./mongo-internals.ts";
-import { isMongoUrl, openMongodb, openOwnMongo } from "./mongo-links.ts";
-import type { MongoGiven } from "./mongo-links.ts";
-import { predictingTarget } from "./mongo-prediction.ts";
-import type { MongoRehearsal } from "./mongo-rehearsal.ts";
-import { refuseOplog } from "./oplog-file.ts";
-import { ServerLink } from "./server-link.ts";
+import { isAccountCollection } from "./mongo-internals.ts";
+import { isMongoUrl, openMongodb, openCronosMongoClient } from "./mongo-links.ts";
+import type { MongoTransferFlags } from "./mongo-links.ts";
+import { dryRunTarget } from "./mongo-prediction.ts";
+import type { MongoScratchDatabase } from "./mongo-rehearsal.ts";
+import { reportUnappliedOplog } from "./oplog-file.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /** As JSON, a document takes up to 16 times its size, and the server accepts lines of 32 MB. */
@@ -32,7 +32,7 @@ const DRY_RUN_WAIT_MS = 2_000;
 
 export async function importMongodb(
   source: string,
-  given: MongoGiven,
+  given: MongoTransferFlags,
   tally: TransferTally,
 ): Promise<void> {
   const { db: database, dryRun: isDryRun = false } = given;
@@ -41,11 +41,11 @@ export async function importMongodb(
   }
   const from = isMongoUrl(source) ? await openMongodb(source) : undefined;
   let to: MongoClient | undefined;
-  let rehearsal: MongoRehearsal | undefined;
+  let rehearsal: MongoScratchDatabase | undefined;
   try {
-    to = await (isDryRun ? openIfRunning(given, tally) : openOwnMongo(given));
-    if (isDryRun) rehearsal = await (await import("./mongo-rehearsal.ts")).openRehearsal();
-    const link = new ServerLink(given);
+    to = await (isDryRun ? openIfRunning(given, tally) : openCronosMongoClient(given));
+    if (isDryRun) rehearsal = await (await import("./mongo-rehearsal.ts")).openScratchDatabase();
+    const link = new TransferHttpClient(given);
     const selection = { wanted: database, tally, isMongodb: true };
     const collections = from
       ? serverCollections(from, selection)
@@ -53,7 +53,7 @@ export async function importMongodb(
     let count = 0;
     for await (const collection of collections) {
       count++;
-      if (hasAccounts(collection.name)) {
+      if (isAccountCollection(collection.name)) {
         await refuseAccounts(collection, tally);
         continue;
       }
@@ -62,7 +62,7 @@ export async function importMongodb(
       const db = must(rehearsal?.client ?? to).db(namespace);
       const stored = to?.db(namespace);
       const target: CollectionTarget = isDryRun
-        ? await predictingTarget({ db, stored, tally }, renamed)
+        ? await dryRunTarget({ db, stored, tally }, renamed)
         : { db, sender: senderTo({ db, link, tally }, renamed) };
       const sender: CollectionTarget["sender"] = (batch) => {
         return target.sender(batch.filter((each) => isStorable(each, renamed, tally)));
@@ -72,7 +72,7 @@ export async function importMongodb(
     if (count + tally.refused === 0) {
       throw new CronosError("NOT_FOUND", `No collections in ${database ?? "it"}`);
     }
-    if (from === undefined) await refuseOplog(source, database, tally);
+    if (from === undefined) await reportUnappliedOplog(source, database, tally);
   } finally {
     await Promise.all([from?.close(), to?.close(), rehearsal?.close()]);
   }
@@ -83,17 +83,17 @@ async function refuseAccounts(collection: MongoCollection, tally: TransferTally)
   let count = 0;
   for await (const _ of documents()) count++;
   if (count === 0) return;
-  const place = `${counted(count, name.slice(name.lastIndexOf(".") + 1))} in ${database}.${name}`;
+  const place = `${pluralize(count, name.slice(name.lastIndexOf(".") + 1))} in ${database}.${name}`;
   tally.refuse(place, "users and roles are not copied: create them in CronosDB");
   tally.refuseMany(count - 1);
 }
 
 async function openIfRunning(
-  given: MongoGiven,
+  given: MongoTransferFlags,
   tally: TransferTally,
 ): Promise<MongoClient | undefined> {
   try {
-    return await openOwnMongo(given, DRY_RUN_WAIT_MS);
+    return await openCronosMongoClient(given, DRY_RUN_WAIT_MS);
   } catch (error) {
     if (!isCronosError(error)) throw error;
     tally.note(`${error.message}. The dry run assumes an empty server`);
@@ -103,7 +103,7 @@ async function openIfRunning(
 
 interface Parts {
   readonly db: Db;
-  readonly link: ServerLink;
+  readonly link: TransferHttpClient;
   readonly tally: TransferTally;
 }
 
@@ -113,7 +113,7 @@ function senderTo(parts: Parts, collection: MongoCollection): CollectionTarget["
   const target = { bucket, namespace, isDryRun: false };
   const asJson: CollectionTarget["sender"] = (documents) => {
     const lines = documents.map((each) => printExtendedJson(each, { isCanonical: true }));
-    const placeOf = (at: number) => documentPlace(collection, must(documents[at]));
+    const placeOf = (at: number) => documentLabel(collection, must(documents[at]));
     return async () => {
       // A document of this size is alone in its batch.
       if (lines.length === 1 && Buffer.byteLength(must(lines[0])) > LINE_BYTES_MAX) {
@@ -127,7 +127,7 @@ function senderTo(parts: Parts, collection: MongoCollection): CollectionTarget["
   return (documents) => {
     const isSpecial = (each: Buffer) => each.length > PLAIN_BYTES_MAX || mayHaveDollarName(each);
     if (!options.has("validator") && !documents.some(isSpecial)) return asJson(documents);
-    const { others, send } = insertBatch(collection, documents);
+    const { others, send } = prepareInsertBatch(collection, documents);
     const sendOthers = asJson(others);
     return async () => [...(await send(db, tally)), ...(await sendOthers())];
   };
@@ -145,7 +145,7 @@ function isStorable(document: Buffer, collection: MongoCollection, tally: Transf
     if (!isCronosError(error)) throw error;
     fault = error.message;
   }
-  tally.refuse(documentPlace(collection, document), fault);
+  tally.refuse(documentLabel(collection, document), fault);
   return false;
 }
 

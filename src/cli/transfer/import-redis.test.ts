@@ -5,7 +5,7 @@ import { RealClock } from "../../ports/real-clock.ts";
 import { commandTable } from "../../protocols/resp/commands.ts";
 import { listenResp } from "../../protocols/resp/listen.ts";
 import { importRedis } from "./import-redis.ts";
-import type { RedisGiven } from "./redis-links.ts";
+import type { RedisTransferFlags } from "./redis-links.ts";
 import { RespLink } from "./resp-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
@@ -31,7 +31,7 @@ test("importRedis() copies strings and hashes of a running server with their exp
     ["SET", "b", 1, "PX", 1e9],
     ["HSET", "h", ...fields],
   ]);
-  const run = async (given: RedisGiven): Promise<string> => {
+  const run = async (given: RedisTransferFlags): Promise<string> => {
     const tally = new TransferTally("keys", { write: undefined, now: () => 0 });
     await importRedis(`redis://${resp}`, { resp, ...given }, tally);
     return tally.summary();

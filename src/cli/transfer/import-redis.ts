@@ -2,36 +2,45 @@
  * Implements `cronosdb import redis`, which imports keys with their expiry from a server or an RDB
  * file.
  */
-import { dumpOf } from "./append-only-files.ts";
-import { CountedPart } from "./checkpoint.ts";
+import { checkedRdbPath } from "./append-only-files.ts";
+import { CountingCheckpoint } from "./checkpoint.ts";
 import type { Checkpoint } from "./checkpoint.ts";
-import { counted } from "./counted.ts";
+import { pluralize } from "./counted.ts";
 import { readRdb } from "./read-rdb.ts";
 import { readRedis } from "./read-redis.ts";
 import { isWantedDatabase, LIBRARIES_NOT_COPIED } from "./redis-keys.ts";
-import type { DatabaseStart, OtherKey, RedisKey } from "./redis-keys.ts";
-import { isRedisUrl, namedDatabase, openOwnResp, renumbered } from "./redis-links.ts";
-import type { RedisGiven } from "./redis-links.ts";
+import type { DatabaseStart, UnsupportedKey, RedisKey } from "./redis-keys.ts";
+import {
+  isRedisUrl,
+  explicitDatabaseNumber,
+  openCronosRespClient,
+  renumberedDatabaseNote,
+} from "./redis-links.ts";
+import type { RedisTransferFlags } from "./redis-links.ts";
 import { RedisNodes } from "./redis-nodes.ts";
 import type { RespLink } from "./resp-link.ts";
 import { sourceBytes } from "./source-bytes.ts";
 import type { TransferTally } from "./transfer-tally.ts";
-import { ownLimits, writeKeys } from "./write-keys.ts";
-import type { KeysMark } from "./write-keys.ts";
+import { cronosKeyLimits, writeKeys } from "./write-keys.ts";
+import type { KeyCheckpointMarker } from "./write-keys.ts";
 
-type MarkedKeys = AsyncGenerator<RedisKey | OtherKey | KeysMark | DatabaseStart, void, undefined>;
+type MarkedKeys = AsyncGenerator<
+  RedisKey | UnsupportedKey | KeyCheckpointMarker | DatabaseStart,
+  void,
+  undefined
+>;
 
 export async function importRedis(
   source: string,
-  given: RedisGiven,
+  given: RedisTransferFlags,
   tally: TransferTally,
 ): Promise<void> {
-  const wanted = namedDatabase(source, given);
+  const wanted = explicitDatabaseNumber(source, given);
   const from = isRedisUrl(source) ? await RedisNodes.open(source, given.db) : undefined;
-  const file = from === undefined ? await dumpOf(source) : source;
+  const file = from === undefined ? await checkedRdbPath(source) : source;
   let to: RespLink | undefined;
   try {
-    if (given.dryRun !== true) to = await openOwnResp(given, { createsNamespace: true });
+    if (given.dryRun !== true) to = await openCronosRespClient(given, { createsNamespace: true });
     const others = new Map<number, number>();
     const onOther = (database: number, count = 1): void => {
       others.set(database, (others.get(database) ?? 0) + count);
@@ -40,15 +49,15 @@ export async function importRedis(
     const { checkpoint, read } = tally;
     const keys =
       from === undefined
-        ? marked(readRdb(sourceBytes(file, read), reading), checkpoint)
-        : scanned(from, reading, checkpoint);
-    await writeKeys(keys, { to, limits: ownLimits }, tally);
+        ? withCheckpoints(readRdb(sourceBytes(file, read), reading), checkpoint)
+        : scanPrimaries(from, reading, checkpoint);
+    await writeKeys(keys, { to, limits: cronosKeyLimits }, tally);
     await from?.checkStable();
     if (wanted !== undefined && wanted > 0 && given.namespace === undefined) {
-      tally.note(renumbered(wanted, 0));
+      tally.note(renumberedDatabaseNote(wanted, 0));
     }
     for (const [other, count] of others) {
-      const found = `${counted(count, "keys")} ${count === 1 ? "is" : "are"}`;
+      const found = `${pluralize(count, "keys")} ${count === 1 ? "is" : "are"}`;
       const what = wanted === undefined ? "Databases 0 to 15 were" : `Database ${wanted} was`;
       tally.note(`${what} read; ${found} in another one: --db ${other}`);
     }
@@ -62,8 +71,11 @@ export async function importRedis(
  * Adds checkpoints between keys and skips those already stored. A partly written key is rewritten
  * from its start.
  */
-async function* marked(keys: ReturnType<typeof readRdb>, checkpoint: Checkpoint): MarkedKeys {
-  const part = new CountedPart(checkpoint, "whole keys");
+async function* withCheckpoints(
+  keys: ReturnType<typeof readRdb>,
+  checkpoint: Checkpoint,
+): MarkedKeys {
+  const part = new CountingCheckpoint(checkpoint, "whole keys");
   let isSkipped = false;
   for await (const key of keys) {
     if ("kind" in key || ("parts" in key && key.isMore !== true)) {
@@ -79,7 +91,7 @@ async function* marked(keys: ReturnType<typeof readRdb>, checkpoint: Checkpoint)
  * Scans all primaries. The checkpoint is a primary's index and its SCAN cursor, which stay valid
  * while the same processes own the same slots.
  */
-async function* scanned(
+async function* scanPrimaries(
   { primaries, layout }: RedisNodes,
   { wanted, onOther, onLibrary }: Parameters<typeof readRdb>[1],
   checkpoint: Checkpoint,

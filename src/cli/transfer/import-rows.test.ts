@@ -7,7 +7,7 @@ import { httpDocuments } from "../../../test/support/http-documents.ts";
 import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 import { importRows } from "./import-rows.ts";
-import type { RowsGiven } from "./import-rows.ts";
+import type { RowImportFlags } from "./import-rows.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 test("importRows() reads CSV and NDJSON, and reports invalid flags", async (t) => {
@@ -15,7 +15,7 @@ test("importRows() reads CSV and NDJSON, and reports invalid flags", async (t) =
   const server = new URL((await fetchPath("buckets")).url).origin;
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-import-"));
   t.after(() => rmSync(folder, { recursive: true }));
-  const run = async (format: "csv" | "ndjson", text: string, given: RowsGiven) => {
+  const run = async (format: "csv" | "ndjson", text: string, given: RowImportFlags) => {
     const file = join(folder, `a.${format}`);
     writeFileSync(file, text);
     const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
@@ -42,7 +42,7 @@ test("importRows() reads CSV and NDJSON, and reports invalid flags", async (t) =
   assert.match(await run("ndjson", precise, { bucket: "c" }), /^1 value, .*456Z: truncated to mil/);
   const exact = precise.replace("456", "000");
   assert.equal(await run("ndjson", exact, { bucket: "d" }), "1 document written\n");
-  const wrong: readonly (readonly [RowsGiven, RegExp])[] = [
+  const wrong: readonly (readonly [RowImportFlags, RegExp])[] = [
     [{}, /Say --bucket name, or --series/],
     [{ series: "db" }, /Invalid --series db: expected database.measurement/],
     [{ bucket: "a", types: "zip=zip" }, /Invalid --types zip=zip: expected column=type, with/],

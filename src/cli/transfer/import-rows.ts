@@ -6,11 +6,11 @@ import { CronosError } from "../../base/errors.ts";
 import { fixedOffsetZone } from "../../base/time-zone.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import { printExtendedValue } from "../../bson/extended-json.ts";
-import { Zone } from "../shell/zone.ts";
-import { offsetMs } from "./cell-dates.ts";
+import { ShellTimeZone } from "../shell/zone.ts";
+import { parseUtcOffsetMs } from "./cell-dates.ts";
 import type { DayOrder } from "./cell-dates.ts";
-import { Conversions } from "./conversions.ts";
-import { counted } from "./counted.ts";
+import { ConversionCounter } from "./conversions.ts";
+import { pluralize } from "./counted.ts";
 import { columnTypes } from "./csv-columns.ts";
 import type { ColumnType } from "./csv-columns.ts";
 import { csvSource } from "./csv-source.ts";
@@ -18,18 +18,18 @@ import { DocumentSink } from "./document-sink.ts";
 import { ndjsonSource } from "./ndjson-source.ts";
 import type { FieldType } from "./point-format.ts";
 import { repeatableInput } from "./repeatable-input.ts";
-import { checkOverwrites, layoutOf } from "./series-plan.ts";
-import type { MeasurementPlace } from "./series-schema.ts";
+import { checkOverwrites, inferPointLayout } from "./series-plan.ts";
+import type { MeasurementRef } from "./series-schema.ts";
 import { SeriesSink, storedTypes } from "./series-sink.ts";
-import { ServerLink } from "./server-link.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import { sourceBytes } from "./source-bytes.ts";
 import type { RowSource, SourceRow } from "./source-rows.ts";
 import { sourceText } from "./source-text.ts";
-import type { TransferGiven } from "./transfer-options.ts";
+import type { TransferFlags } from "./transfer-options.ts";
 import type { TransferTally } from "./transfer-tally.ts";
-import { incompleteNote, WriteRules } from "./write-rules.ts";
+import { incompletePredictionNote, WriteRules } from "./write-rules.ts";
 
-export interface RowsGiven extends TransferGiven {
+export interface RowImportFlags extends TransferFlags {
   readonly bucket?: string;
   readonly namespace?: string;
   readonly series?: string;
@@ -49,25 +49,25 @@ export interface RowsGiven extends TransferGiven {
 
 interface RowsImport {
   readonly format: "csv" | "ndjson";
-  readonly given: RowsGiven;
+  readonly given: RowImportFlags;
   readonly types: Types;
   readonly zone: TimeZone | undefined;
-  readonly link: ServerLink;
+  readonly link: TransferHttpClient;
   readonly tally: TransferTally;
-  readonly conversions: Conversions;
+  readonly conversions: ConversionCounter;
   readonly text: () => AsyncIterable<string>;
 }
 
 export async function importRows(
   format: "csv" | "ndjson",
-  { file, given }: { readonly file: string; readonly given: RowsGiven },
+  { file, given }: { readonly file: string; readonly given: RowImportFlags },
   tally: TransferTally,
 ): Promise<void> {
   const types = typesOf(given.types);
   const zone = zoneOf(given.tz);
-  const place = placeOf(given);
-  const link = new ServerLink(given);
-  const conversions = new Conversions();
+  const place = targetMeasurementOf(given);
+  const link = new TransferHttpClient(given);
+  const conversions = new ConversionCounter();
   // NDJSON documents need only one pass, so piped input is imported as it arrives.
   const isOnePass = format === "ndjson" && place === undefined;
   const input = isOnePass ? undefined : await repeatableInput(file, tally.read);
@@ -106,14 +106,14 @@ async function importDocuments(job: RowsImport): Promise<void> {
   await sink.end();
 }
 
-async function importPoints(job: RowsImport, place: MeasurementPlace): Promise<void> {
+async function importPoints(job: RowsImport, place: MeasurementRef): Promise<void> {
   const { given, types, zone, link, tally, conversions } = job;
   const { time, allText: isAllText, dryRun: isDryRun = false } = given;
   const stored = await storedTypes(link, place);
   const source = await sourceOf(job, stored);
   const target = { ...place, time, zone, types, stored, isAllText, isDryRun };
   const series = { link, source, target, tally };
-  const layout = await layoutOf(series);
+  const layout = await inferPointLayout(series);
   if (layout === undefined) return readRows(job, source, async () => {});
   const { time: day, clock, doubt } = layout.times;
   const shown = Array.from(layout.types, ([name, type]) => `${name} ${type}`).join(", ");
@@ -123,7 +123,7 @@ async function importPoints(job: RowsImport, place: MeasurementPlace): Promise<v
   const planned = new WriteRules(link);
   await planned.create(place.database);
   const rules = await planned.of({ database: place.database }, place.measurement);
-  if (!planned.isComplete) tally.note(incompleteNote);
+  if (!planned.isComplete) tally.note(incompletePredictionNote);
   const merged = await checkOverwrites(series, layout, rules);
   const sink = new SeriesSink({ ...series, layout, rules }, conversions.count);
   await sink.begin();
@@ -150,7 +150,7 @@ async function sourceOf(
     knownTypes: new Map(known),
     decimal: given.decimal,
     dates: given.dates,
-    delimiter: signOf(given.delimiter),
+    delimiter: parseDelimiter(given.delimiter),
     columns: given.columns?.split(",").map((name) => name.trim()),
     missing: given.missing?.split(","),
     isAllText: given.allText,
@@ -184,24 +184,24 @@ async function readRows(
       else await add(row);
     }
   }
-  if (empty > 0) tally.note(`Left out: ${counted(empty, "rows")} without a value`);
+  if (empty > 0) tally.note(`Left out: ${pluralize(empty, "rows")} without a value`);
 }
 
 /**
  * Creates the namespace and ignores errors, because it may already exist. Other problems surface
  * with the first write.
  */
-async function createNamespace(given: RowsGiven): Promise<void> {
+async function createNamespace(given: RowImportFlags): Promise<void> {
   if (given.namespace === undefined) return;
   const body = { command: ["NAMESPACE", "CREATE", given.namespace] };
-  const answer = await new ServerLink(given).ask("/api/v1/command", { body });
+  const answer = await new TransferHttpClient(given).ask("/api/v1/command", { body });
   await answer.text();
 }
 
 type Types = ReadonlyMap<string, ColumnType>;
 
 /** Returns the measurement named by --series, or undefined if the target is a bucket. */
-function placeOf({ bucket, series }: RowsGiven): MeasurementPlace | undefined {
+function targetMeasurementOf({ bucket, series }: RowImportFlags): MeasurementRef | undefined {
   if ((bucket === undefined) === (series === undefined)) {
     const text = "Say --bucket name, or --series database.measurement";
     throw new CronosError("INVALID_ARGUMENT", text);
@@ -215,8 +215,8 @@ function placeOf({ bucket, series }: RowsGiven): MeasurementPlace | undefined {
 
 function zoneOf(name: string | undefined): TimeZone | undefined {
   if (name === undefined) return undefined;
-  const ahead = offsetMs(name);
-  return ahead === undefined ? Zone.named(name).rules : fixedOffsetZone(ahead);
+  const ahead = parseUtcOffsetMs(name);
+  return ahead === undefined ? ShellTimeZone.named(name).rules : fixedOffsetZone(ahead);
 }
 
 function typesOf(text = ""): Types {
@@ -233,7 +233,7 @@ function typesOf(text = ""): Types {
   );
 }
 
-function signOf(delimiter: string | undefined): string | undefined {
+function parseDelimiter(delimiter: string | undefined): string | undefined {
   if (delimiter === undefined || delimiter.length === 1) return delimiter;
   if (delimiter === "tab" || delimiter === "\\t") return "\t";
   const text = `Invalid --delimiter ${delimiter}: expected one character, or tab`;

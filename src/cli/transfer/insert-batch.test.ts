@@ -3,10 +3,10 @@ import { test } from "node:test";
 import { BSON, MongoServerError } from "mongodb";
 import type { Db, Document } from "mongodb";
 import { summaryOf } from "../../../test/support/transfer-runs.ts";
-import { insertBatch } from "./insert-batch.ts";
+import { prepareInsertBatch } from "./insert-batch.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
 
-test("insertBatch() copies valid documents without permission to bypass a validator", async () => {
+test("prepareInsertBatch() copies valid documents without permission to bypass a validator", async () => {
   const command = async ({ bypassDocumentValidation }: Document): Promise<Document> => {
     if (bypassDocumentValidation === true) throw new MongoServerError({ code: 13 });
     const taken = { index: 0, errmsg: "E11000 duplicate key error index: _id_ dup key" };
@@ -15,7 +15,7 @@ test("insertBatch() copies valid documents without permission to bypass a valida
   const options = new Map([["validator", new Map()]]);
   const about: Partial<MongoCollection> = { database: "d", name: "c", options };
   const batch = [1, 2, "x"].map((_id) => Buffer.from(BSON.serialize({ _id })));
-  const { send } = insertBatch(about as MongoCollection, batch);
+  const { send } = prepareInsertBatch(about as MongoCollection, batch);
   const db: Pick<Db, "command"> = { command };
   const summary = await summaryOf(async (tally) => {
     assert.deepEqual(await send(db as Db, tally), [batch[0]]);

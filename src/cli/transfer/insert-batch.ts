@@ -3,14 +3,14 @@ import { BSON, MongoServerError } from "mongodb";
 import type { Db } from "mongodb";
 import { printExtendedValue } from "../../bson/extended-json.ts";
 import { readField } from "../../bson/read.ts";
-import { driverDocument } from "./driver-document.ts";
+import { toDriverDocument } from "./driver-document.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const UNAUTHORIZED = 13;
 const SHOWN_MAX = 100;
 
-interface InsertAnswer {
+interface InsertReply {
   readonly n: number;
   readonly writeErrors?: readonly { readonly index: number; readonly errmsg: string }[];
 }
@@ -22,10 +22,13 @@ export interface PreparedBatch {
   readonly send: (db: Db, tally: TransferTally) => Promise<Buffer[]>;
 }
 
-export function insertBatch(collection: MongoCollection, batch: readonly Buffer[]): PreparedBatch {
+export function prepareInsertBatch(
+  collection: MongoCollection,
+  batch: readonly Buffer[],
+): PreparedBatch {
   const others: Buffer[] = [];
   const sent = batch.flatMap((bytes) => {
-    const document = driverDocument(bytes);
+    const document = toDriverDocument(bytes);
     if (bytes.equals(BSON.serialize(document))) return [{ bytes, document }];
     others.push(bytes);
     return [];
@@ -42,7 +45,7 @@ export function insertBatch(collection: MongoCollection, batch: readonly Buffer[
       const bytes = sent[index]?.bytes;
       if (bytes === undefined) return [];
       if (/ index: _id_ /.test(errmsg)) return [bytes];
-      tally.refuse(documentPlace(collection, bytes), errmsg);
+      tally.refuse(documentLabel(collection, bytes), errmsg);
       return [];
     });
   };
@@ -56,22 +59,22 @@ async function insert(
   db: Db,
   { name, options }: MongoCollection,
   documents: readonly unknown[],
-): Promise<InsertAnswer> {
+): Promise<InsertReply> {
   const command = { insert: name, documents, ordered: false };
   if (options.has("validator")) {
     try {
-      return (await db.command({ ...command, bypassDocumentValidation: true })) as InsertAnswer;
+      return (await db.command({ ...command, bypassDocumentValidation: true })) as InsertReply;
     } catch (error) {
       // Bypassing validation needs a separate permission. Without it, the valid documents are still
       // copied.
       if (!(error instanceof MongoServerError && error.code === UNAUTHORIZED)) throw error;
     }
   }
-  return (await db.command(command)) as InsertAnswer;
+  return (await db.command(command)) as InsertReply;
 }
 
 /** Names a document in messages. */
-export function documentPlace({ database, name }: MongoCollection, document: Buffer): string {
+export function documentLabel({ database, name }: MongoCollection, document: Buffer): string {
   const id = printExtendedValue(readField(document, "_id") ?? null);
   const shown = id.length > SHOWN_MAX ? `${id.slice(0, SHOWN_MAX)}…` : id;
   return `Document ${shown} of ${database}.${name}`;

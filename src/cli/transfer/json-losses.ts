@@ -3,8 +3,8 @@
  * members.
  */
 import { CronosError } from "../../base/errors.ts";
-import { fitsDecimal, fitsFloat, isInt64, isUnsignedOnly } from "./cell-numbers.ts";
-import { shownCell } from "./conversions.ts";
+import { fitsDecimal, fitsFloat, isInt64, needsUint64 } from "./cell-numbers.ts";
+import { cellForMessage } from "./conversions.ts";
 
 /** Matches numbers that may not fit a float. It can also match inside strings. */
 const longNumber = /[:,[]\s*-?\d(?:[\d.]{15}|[\d.]*e[+-]?\d{3})/i;
@@ -55,9 +55,9 @@ export function withExactNumbers(
   let result = "";
   let copied = 0;
   for (const { text, at } of tokensOf(json)) {
-    if (!isInexact(text) && !(hasUnsigned && isUnsignedOnly(text))) continue;
+    if (!isInexact(text) && !(hasUnsigned && needsUint64(text))) continue;
     if (text.length > NUMBER_CHARACTERS_MAX || !fitsDecimal(text)) {
-      const reason = `the number ${shownCell(text)} exceeds a decimal of 34 digits: quote it`;
+      const reason = `the number ${cellForMessage(text)} exceeds a decimal of 34 digits: quote it`;
       throw new CronosError("INVALID_ARGUMENT", reason);
     }
     onDecimal(text);
@@ -68,7 +68,7 @@ export function withExactNumbers(
 }
 
 /** Returns the dates in the JSON text that are more precise than a millisecond. */
-export function preciseDates(json: string): string[] {
+export function findSubMillisecondDates(json: string): string[] {
   return Array.from(json.matchAll(preciseDate), ([, date = ""]) => date);
 }
 
@@ -81,7 +81,7 @@ export function withPreciseDatesAsText(json: string): string {
  * Returns a member name that occurs twice in one object, if any. Parsing would keep only its last
  * value.
  */
-export function repeatedName(json: string): string | undefined {
+export function findDuplicateMember(json: string): string | undefined {
   const objects: Set<string>[] = [];
   let last = "";
   for (const { text } of tokensOf(json)) {
@@ -102,5 +102,5 @@ export function isExactJson(json: string): boolean {
   for (const { text } of tokensOf(json)) {
     if (isInexact(text) || /^-?\d+\.\d+0$/.test(text)) return false;
   }
-  return repeatedName(json) === undefined && preciseDates(json).length === 0;
+  return findDuplicateMember(json) === undefined && findSubMillisecondDates(json).length === 0;
 }

@@ -7,14 +7,14 @@ import { idText } from "../../models/keys/streams/stream-id.ts";
 import type { RedisKey } from "./redis-keys.ts";
 import type { RespCommand } from "./resp-link.ts";
 
-const adding: Readonly<Partial<Record<ValuePart["kind"], string>>> = {
+const addCommandByKind: Readonly<Partial<Record<ValuePart["kind"], string>>> = {
   hash: "HSET",
   list: "RPUSH",
   set: "SADD",
   zset: "ZADD",
 };
 
-export class KeyCommands {
+export class KeyCommandBuilder {
   /** The consumer group that the following consumers and pending entries belong to. */
   #group: Buffer = Buffer.alloc(0);
 
@@ -29,7 +29,7 @@ export class KeyCommands {
       return [["SET", key, first.value, ...(expiresAt === undefined ? [] : ["PXAT", expiresAt])]];
     }
     const commands: RespCommand[] = isMore ? [] : [["DEL", key]];
-    const name = first && adding[first.kind];
+    const name = first && addCommandByKind[first.kind];
     if (name === undefined) {
       // No command creates an empty stream without a group, so add an entry and trim it.
       const isEmpty = first?.kind === "stream" && !isMore;

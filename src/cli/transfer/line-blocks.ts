@@ -13,7 +13,7 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { byte, endOfContent, endOfLine, skipWhite } from "../../models/series/lines/line-scan.ts";
-import { plainLines } from "./plain-lines.ts";
+import { normalizeToUtf8Lines } from "./plain-lines.ts";
 import type { PointTarget } from "./point-sink.ts";
 
 const BLOCK_BYTES = 4 * 1024 * 1024;
@@ -34,7 +34,7 @@ export interface LineBlock {
   readonly points: readonly PointLine[];
 }
 
-export interface Definition {
+export interface DdlLine {
   readonly statement: string;
   readonly line: number;
 }
@@ -44,12 +44,12 @@ export async function* lineBlocks(
   parts: AsyncIterable<Buffer>,
   target: Partial<PointTarget>,
   skipped = 0,
-): AsyncGenerator<LineBlock | Definition, void, undefined> {
+): AsyncGenerator<LineBlock | DdlLine, void, undefined> {
   const cutter = new Cutter(target, skipped);
   let held: Buffer[] = [];
   let size = 0;
   let wanted = BLOCK_BYTES;
-  for await (const part of plainLines(parts)) {
+  for await (const part of normalizeToUtf8Lines(parts)) {
     held.push(part);
     size += part.length;
     if (size < wanted) continue;
@@ -73,7 +73,7 @@ class Cutter {
   }
 
   /** Returns the incomplete line at the end. */
-  *cut(bytes: Buffer, isLast: boolean): Generator<LineBlock | Definition, Buffer, undefined> {
+  *cut(bytes: Buffer, isLast: boolean): Generator<LineBlock | DdlLine, Buffer, undefined> {
     let points: PointLine[] = [];
     const quotes = finder(bytes, byte.quote);
     const backslashes = finder(bytes, byte.backslash);
@@ -97,7 +97,7 @@ class Cutter {
       if (text.startsWith("#") && !directive.test(text)) continue;
       if (points.length > 0) yield this.#block(bytes, points);
       points = [];
-      if (text.startsWith("#")) this.#obey(text);
+      if (text.startsWith("#")) this.#applyDirective(text);
       else if (text !== "") yield { statement: text, line };
     }
     if (points.length > 0) yield this.#block(bytes, points);
@@ -113,7 +113,7 @@ class Cutter {
     throw new CronosError("INVALID_ARGUMENT", text);
   }
 
-  #obey(text: string): void {
+  #applyDirective(text: string): void {
     const [, word, name = ""] = directive.exec(text) ?? [];
     if (word === "CONTEXT-DATABASE:") this.#target = { ...this.#target, database: name };
     else if (word === "CONTEXT-RETENTION-POLICY:") this.#target = { ...this.#target, policy: name };

@@ -2,8 +2,8 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { influxServer } from "../../../test/support/influx-server.ts";
-import { LineFile } from "./line-file.ts";
-import { ServerLink } from "./server-link.ts";
+import { LineProtocolImporter } from "./line-file.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const field = fc.tuple(
@@ -22,16 +22,20 @@ const file = fc.array(line, { maxLength: 8 }).map((lines) => lines.join("\n"));
 test("a dry run of line protocol predicts the counts of the real run", async (t) => {
   const { server } = await influxServer();
   t.after(() => server.close());
-  const link = new ServerLink({ server: await server.listen({ host: "127.0.0.1", port: 0 }) });
+  const link = new TransferHttpClient({
+    server: await server.listen({ host: "127.0.0.1", port: 0 }),
+  });
   let databases = 0;
   const property = fc.asyncProperty(file, file, async (...texts) => {
     const target = { database: `d${databases++}`, precision: "h" };
     for (const text of texts) {
       const counts = async (isDryRun: boolean): Promise<number[]> => {
         const tally = new TransferTally("points", { write: undefined, now: () => 0 });
-        await new LineFile(link, { ...target, isDryRun }, tally).write(async function* () {
-          yield Buffer.from(text);
-        });
+        await new LineProtocolImporter(link, { ...target, isDryRun }, tally).write(
+          async function* () {
+            yield Buffer.from(text);
+          },
+        );
         return [tally.written, tally.refused];
       };
       assert.deepEqual(await counts(true), await counts(false));

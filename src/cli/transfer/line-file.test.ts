@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
-import { LineFile } from "./line-file.ts";
-import type { LineFileTarget } from "./line-file.ts";
-import { ServerLink } from "./server-link.ts";
+import { LineProtocolImporter } from "./line-file.ts";
+import type { LineProtocolTarget } from "./line-file.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const exported = `# INFLUXDB EXPORT: 1677-09-21T00:12:43Z - 2262-04-11T23:47:16Z
@@ -24,16 +24,18 @@ m,h=1 f=3 3
 m,h=1
 `;
 
-test("LineFile writes an InfluxDB export to the databases and policies that it names", async (t) => {
+test("LineProtocolImporter writes an InfluxDB export to the databases and policies that it names", async (t) => {
   const { server, post } = await influxServer();
   t.after(() => server.close());
-  const link = new ServerLink({ server: await server.listen({ host: "127.0.0.1", port: 0 }) });
-  const write = async (text: string, target: LineFileTarget): Promise<string> => {
+  const link = new TransferHttpClient({
+    server: await server.listen({ host: "127.0.0.1", port: 0 }),
+  });
+  const write = async (text: string, target: LineProtocolTarget): Promise<string> => {
     const tally = new TransferTally("points", { write: undefined, now: () => 0 });
     async function* parts(): AsyncGenerator<Buffer> {
       for (const part of text.split(/(?<=,)/)) yield Buffer.from(part);
     }
-    await new LineFile(link, target, tally).write(parts);
+    await new LineProtocolImporter(link, target, tally).write(parts);
     return tally.summary({ isDryRun: target.isDryRun });
   };
   assert.match(await write(exported, { isDryRun: true }), /^3 points would be written, 1 refused/);

@@ -2,14 +2,14 @@
 import { CronosError, isCronosError } from "../../base/errors.ts";
 import { createQueries } from "./continuous-queries.ts";
 import { lineBlocks } from "./line-blocks.ts";
-import type { Definition, LineBlock } from "./line-blocks.ts";
-import { LinePoints } from "./line-points.ts";
-import { LineSurvey } from "./line-survey.ts";
-import { OneAhead } from "./one-ahead.ts";
+import type { DdlLine, LineBlock } from "./line-blocks.ts";
+import { LinePointParser } from "./line-points.ts";
+import { LineProtocolPrecheck } from "./line-survey.ts";
+import { PipelinedSender } from "./one-ahead.ts";
 import { PointSink } from "./point-sink.ts";
 import type { PointBatch, PointTarget } from "./point-sink.ts";
-import { ask, databases, quotedName } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
+import { runInfluxQuery, listDatabases, quotedName } from "./series-schema.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /**
@@ -17,17 +17,17 @@ import type { TransferTally } from "./transfer-tally.ts";
  */
 const marks = { line: "line", now: "now" } as const;
 
-export interface LineFileTarget extends Partial<PointTarget> {
+export interface LineProtocolTarget extends Partial<PointTarget> {
   readonly isDryRun: boolean;
 }
 
-export class LineFile {
-  readonly #link: ServerLink;
+export class LineProtocolImporter {
+  readonly #link: TransferHttpClient;
   readonly #tally: TransferTally;
-  readonly #target: LineFileTarget;
+  readonly #target: LineProtocolTarget;
   readonly #nowMs: number;
 
-  constructor(link: ServerLink, target: LineFileTarget, tally: TransferTally) {
+  constructor(link: TransferHttpClient, target: LineProtocolTarget, tally: TransferTally) {
     this.#link = link;
     this.#tally = tally;
     this.#target = target;
@@ -42,7 +42,7 @@ export class LineFile {
     const { isDryRun, ...target } = this.#target;
     const skipped = Number(tally.checkpoint.markOf(marks.line) ?? 0);
     const blocks = () => lineBlocks(parts(), target, skipped);
-    const survey = new LineSurvey({ link, tally, blocks, nowMs, isDryRun });
+    const survey = new LineProtocolPrecheck({ link, tally, blocks, nowMs, isDryRun });
     await survey.run(target.database);
     if (isDryRun) tally.wrote(survey.lines.accepted);
     else await this.#sendAll(blocks(), survey);
@@ -54,13 +54,16 @@ export class LineFile {
     await createQueries({ link, isDryRun }, queries, tally);
   }
 
-  async #sendAll(blocks: AsyncIterable<LineBlock | Definition>, survey: LineSurvey): Promise<void> {
+  async #sendAll(
+    blocks: AsyncIterable<LineBlock | DdlLine>,
+    survey: LineProtocolPrecheck,
+  ): Promise<void> {
     const { checkpoint } = this.#tally;
     const sink = new PointSink(this.#link, this.#tally);
-    const ahead = new OneAhead();
+    const ahead = new PipelinedSender();
     const { database } = this.#target;
-    if (database !== undefined && !(await databases(this.#link)).includes(database)) {
-      await ask(this.#link, `CREATE DATABASE ${quotedName(database)}`);
+    if (database !== undefined && !(await listDatabases(this.#link)).includes(database)) {
+      await runInfluxQuery(this.#link, `CREATE DATABASE ${quotedName(database)}`);
     }
     if (survey.untimed > 0) checkpoint.reach(marks.now, String(this.#nowMs));
     for await (const block of blocks) {
@@ -78,9 +81,9 @@ export class LineFile {
     await ahead.end();
   }
 
-  async #define({ statement, line }: Definition, { planned }: LineSurvey): Promise<void> {
+  async #define({ statement, line }: DdlLine, { planned }: LineProtocolPrecheck): Promise<void> {
     try {
-      for (const each of planned.get(line) ?? [statement]) await ask(this.#link, each);
+      for (const each of planned.get(line) ?? [statement]) await runInfluxQuery(this.#link, each);
     } catch (cause) {
       if (!isCronosError(cause, "INVALID_ARGUMENT")) throw cause;
       throw new CronosError(cause.code, `Line ${line}: ${cause.message}`, { cause });
@@ -92,9 +95,9 @@ export class LineFile {
    * Expired points get a separate batch, because the server's response counts only one kind of
    * rejection.
    */
-  #batchesOf(block: LineBlock, survey: LineSurvey): PointBatch[] {
+  #batchesOf(block: LineBlock, survey: LineProtocolPrecheck): PointBatch[] {
     const { target } = block;
-    const reader = new LinePoints(block, this.#nowMs);
+    const reader = new LinePointParser(block, this.#nowMs);
     const current: { readonly text: string; readonly place: string }[] = [];
     const expired: typeof current = [];
     for (const line of block.points) {
@@ -113,7 +116,7 @@ export class LineFile {
   }
 }
 
-function isQuery({ statement }: Definition): boolean {
+function isQuery({ statement }: DdlLine): boolean {
   return /^CREATE\s+CONTINUOUS\s+QUERY\s/i.test(statement);
 }
 

@@ -41,7 +41,7 @@ export interface LinePoint {
   readonly parts: LineParts;
 }
 
-export class LinePoints {
+export class LinePointParser {
   readonly #bytes: Buffer;
   readonly #source: Parameters<typeof timeOf>[0];
   readonly #isForeign: boolean;
@@ -78,7 +78,7 @@ export class LinePoints {
    * Returns the line with an explicit timestamp, so that sending it twice stores only one point.
    */
   stamped({ parts, time }: LinePoint): string {
-    const count = nanosecondsAt(time) / this.#source.precision.ns;
+    const count = toUnixNanoseconds(time) / this.#source.precision.ns;
     return `${this.#bytes.toString("utf8", parts.key.start, parts.fields.end)} ${count}`;
   }
 
@@ -109,6 +109,6 @@ export class LinePoints {
   }
 }
 
-export function nanosecondsAt({ seconds, nanos }: PointTime): bigint {
+export function toUnixNanoseconds({ seconds, nanos }: PointTime): bigint {
   return BigInt(seconds) * 1_000_000_000n + BigInt(nanos);
 }

@@ -21,6 +21,6 @@ function checkedName(text: string): string {
 }
 
 /** Like String(), but keeps the sign of -0. */
-export function signedText(value: unknown): string {
+export function stringWithSignedZero(value: unknown): string {
   return Object.is(value, -0) ? "-0" : String(value);
 }

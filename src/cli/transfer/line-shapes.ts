@@ -31,7 +31,7 @@ const values: Readonly<Record<FieldKind, string>> = {
 };
 
 /** The state to remember for an accepted line, so that similar lines can skip parsing. */
-export interface Verdict {
+export interface AcceptedLineInfo {
   /** The half-open range of Unix seconds in which the same rules apply. */
   readonly seconds: { readonly from: number; readonly to: number };
   /** The range of timestamps seen in the measurement. */
@@ -40,13 +40,13 @@ export interface Verdict {
   readonly fields: readonly TimeSpan[];
 }
 
-interface Shape extends Omit<Verdict, "seconds"> {
+interface Shape extends Omit<AcceptedLineInfo, "seconds"> {
   readonly pattern: RegExp;
   readonly from: bigint;
   readonly to: bigint;
 }
 
-export class LineShapes {
+export class LineShapeCache {
   /** The known shapes, keyed by the raw text of the measurement and tags. */
   readonly #shapes = new Map<string, Shape>();
   readonly #patterns = new Map<string, RegExp>();
@@ -83,7 +83,7 @@ export class LineShapes {
     return true;
   }
 
-  remember({ parts, fields }: LinePoint, { seconds, ...spans }: Verdict): void {
+  remember({ parts, fields }: LinePoint, { seconds, ...spans }: AcceptedLineInfo): void {
     const key = textAt(this.#bytes, parts.key.start, parts.key.end);
     const hasRoom = this.#shapes.size < SHAPES_MAX || this.#shapes.has(key);
     if (!hasRoom || fields.length > FIELDS_MAX || seconds.to > SECONDS_MAX) return;

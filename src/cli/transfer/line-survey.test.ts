@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
-import { LineFile } from "./line-file.ts";
-import { ask } from "./series-schema.ts";
-import { ServerLink } from "./server-link.ts";
+import { LineProtocolImporter } from "./line-file.ts";
+import { runInfluxQuery } from "./series-schema.ts";
+import { TransferHttpClient } from "./server-link.ts";
 
 const month = "# DDL\nCREATE RETENTION POLICY p ON DB DURATION 30d REPLICATION 1 DEFAULT\n# DML\n";
 const expired = "m v=1 1\n".repeat(30);
@@ -26,21 +26,23 @@ const cases = [
 ] as const;
 
 test("an import of line protocol counts what changes, and a dry run predicts it", async (t) => {
-  const link = new ServerLink({ server: (await wholeServer(t)).http });
+  const link = new TransferHttpClient({ server: (await wholeServer(t)).http });
   const write = (text: string, database: string, isDryRun: boolean): Promise<string> => {
     const parts = async function* () {
       yield Buffer.from(text.replace("DB", database));
     };
-    return summaryOf((tally) => new LineFile(link, { database, isDryRun }, tally).write(parts));
+    return summaryOf((tally) =>
+      new LineProtocolImporter(link, { database, isDryRun }, tally).write(parts),
+    );
   };
   for (const [at, [text, expected, count]] of cases.entries()) {
     for (const isDryRun of [true, false]) {
       assert.match(await write(text, `d${at}`, isDryRun), expected);
     }
-    const [table] = await ask(link, "SELECT count(v) FROM m", `d${at}`);
+    const [table] = await runInfluxQuery(link, "SELECT count(v) FROM m", `d${at}`);
     assert.equal(table?.values?.[0]?.[1], count, text);
   }
-  await ask(link, "ALTER MEASUREMENT m FIELD w SET TYPE float", "d4");
+  await runInfluxQuery(link, "ALTER MEASUREMENT m FIELD w SET TYPE float", "d4");
   for (const isDryRun of [true, false]) {
     const found = await write('m v=5 1\nm w="x" 1700000000000000000', "d4", isDryRun);
     assert.match(found, /^1 existing point gets different values\n1 item written, 1 refused\n/);

@@ -11,19 +11,24 @@ import type { Statement } from "../../influxql/ast.ts";
 import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
-import { Conversions } from "./conversions.ts";
-import { counted } from "./counted.ts";
-import type { Definition, LineBlock } from "./line-blocks.ts";
-import { LinePoints, nanosecondsAt } from "./line-points.ts";
+import { ConversionCounter } from "./conversions.ts";
+import { pluralize } from "./counted.ts";
+import type { DdlLine, LineBlock } from "./line-blocks.ts";
+import { LinePointParser, toUnixNanoseconds } from "./line-points.ts";
 import type { LinePoint, LineSeries } from "./line-points.ts";
-import { LineShapes } from "./line-shapes.ts";
-import { PointOverwrites } from "./point-overwrites.ts";
+import { LineShapeCache } from "./line-shapes.ts";
+import { PointOverwriteDetector } from "./point-overwrites.ts";
 import type { PointTarget } from "./point-sink.ts";
-import type { MeasurementPlace } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
-import { addStored, comparedFields, seriesText, TimeSpan } from "./stored-points.ts";
+import type { MeasurementRef } from "./series-schema.ts";
+import type { TransferHttpClient } from "./server-link.ts";
+import {
+  addStoredPoints,
+  comparableFields,
+  comparableSeriesKey,
+  TimeSpan,
+} from "./stored-points.ts";
 import type { TransferTally } from "./transfer-tally.ts";
-import { incompleteNote, WriteRules } from "./write-rules.ts";
+import { incompletePredictionNote, WriteRules } from "./write-rules.ts";
 import type { MeasurementRules } from "./write-rules.ts";
 
 /**
@@ -44,18 +49,18 @@ const units = [
 type Unit = (typeof units)[number];
 const unitByDigits = new Map(units.flatMap((unit) => unit.digits.map((count) => [count, unit])));
 
-export interface SurveyJob {
-  readonly link: ServerLink;
+export interface PrecheckOptions {
+  readonly link: TransferHttpClient;
   readonly tally: TransferTally;
   /** Reads the file from its beginning. */
-  readonly blocks: () => AsyncIterable<LineBlock | Definition>;
+  readonly blocks: () => AsyncIterable<LineBlock | DdlLine>;
   /** The time of lines without a timestamp. */
   readonly nowMs: number;
   readonly isDryRun: boolean;
 }
 
-interface Measured {
-  readonly place: MeasurementPlace;
+interface MeasurementState {
+  readonly place: MeasurementRef;
   /** The prefix that makes this measurement's series keys unique. */
   readonly prefix: string;
   readonly rules: MeasurementRules;
@@ -64,12 +69,12 @@ interface Measured {
   spans: Map<string, Map<string, TimeSpan>> | undefined;
 }
 
-interface Surveyed {
-  readonly measured: Measured;
+interface SeriesState {
+  readonly measured: MeasurementState;
   readonly key: string;
 }
 
-export class LineSurvey {
+export class LineProtocolPrecheck {
   /**
    * The number of lines that the server will accept, and how many of those are overwritten by later
    * lines.
@@ -81,18 +86,18 @@ export class LineSurvey {
    * True if the file can be sent unchanged, because all lines are valid, unexpired and timestamped.
    */
   isPlain = true;
-  readonly definitions: Definition[] = [];
+  readonly definitions: DdlLine[] = [];
   /** The statements to run instead of each database or policy definition, keyed by line number. */
   readonly planned = new Map<number, readonly string[]>();
-  readonly #job: SurveyJob;
+  readonly #job: PrecheckOptions;
   readonly #rules: WriteRules;
-  readonly #conversions = new Conversions();
-  readonly #measurements = new Map<string, Measured>();
+  readonly #conversions = new ConversionCounter();
+  readonly #measurements = new Map<string, MeasurementState>();
   readonly #early = new Map<Unit, number>();
-  readonly #shapes = new LineShapes();
+  readonly #shapes = new LineShapeCache();
   #spanCount = 0;
 
-  constructor(job: SurveyJob) {
+  constructor(job: PrecheckOptions) {
     this.#job = job;
     this.#rules = new WriteRules(job.link);
   }
@@ -107,7 +112,7 @@ export class LineSurvey {
     for await (const block of blocks()) {
       await ("statement" in block ? this.#define(block) : this.#examine(block));
     }
-    if (!this.#rules.isComplete) tally.note(incompleteNote);
+    if (!this.#rules.isComplete) tally.note(incompletePredictionNote);
     for (const note of [...this.#timeNotes(), ...this.#conversions.notes()]) tally.note(note);
     await this.#findOverwrites();
   }
@@ -118,7 +123,7 @@ export class LineSurvey {
     return measured !== undefined && time.seconds < measured.rules.oldest;
   }
 
-  async #define({ statement, line }: Definition): Promise<void> {
+  async #define({ statement, line }: DdlLine): Promise<void> {
     const { tally } = this.#job;
     this.definitions.push({ statement, line });
     try {
@@ -139,8 +144,8 @@ export class LineSurvey {
 
   async #examine(block: LineBlock): Promise<void> {
     const { tally, nowMs, isDryRun } = this.#job;
-    const reader = new LinePoints(block, nowMs);
-    const known = new Map<LineSeries, Surveyed>();
+    const reader = new LinePointParser(block, nowMs);
+    const known = new Map<LineSeries, SeriesState>();
     this.#shapes.begin(block);
     for (const place of block.points) {
       if (this.#shapes.accepts(place)) {
@@ -170,7 +175,7 @@ export class LineSurvey {
     }
   }
 
-  async #seriesOf(target: PointTarget, series: LineSeries): Promise<Surveyed> {
+  async #seriesOf(target: PointTarget, series: LineSeries): Promise<SeriesState> {
     const { measurement, tags } = series;
     let measured = this.#measurements.get(keyOf(target, series));
     if (measured === undefined) {
@@ -182,12 +187,12 @@ export class LineSurvey {
       measured ??= { place, prefix, rules, span: new TimeSpan(), spans: new Map() };
       for (const each of [target, place]) this.#measurements.set(keyOf(each, series), measured);
     }
-    return { measured, key: seriesText(tags, measured.prefix) };
+    return { measured, key: comparableSeriesKey(tags, measured.prefix) };
   }
 
-  #accept(point: LinePoint, { measured, key }: Surveyed, reader: LinePoints): void {
+  #accept(point: LinePoint, { measured, key }: SeriesState, reader: LinePointParser): void {
     const { fields, parts } = point;
-    const time = nanosecondsAt(point.time);
+    const time = toUnixNanoseconds(point.time);
     const count = (name: string, ...what: ["rounded" | "timeField" | "repeatedField", string]) => {
       this.#conversions.count(`${point.series.measurement}.${name}`, ...what);
     };
@@ -224,24 +229,25 @@ export class LineSurvey {
   #timeNotes(): string[] {
     const notes = Array.from(this.#early, ([{ name, flag }, count]) => {
       const [looks, is] = count === 1 ? ["looks", "is"] : ["look", "are"];
-      const found = `${counted(count, "timestamps")} ${looks} like ${name}`;
+      const found = `${pluralize(count, "timestamps")} ${looks} like ${name}`;
       const how = `pass --precision ${flag}, or --precision n if that is intended`;
       return `${found}, but ${is} read as nanoseconds (in 1970): ${how}`;
     });
     if (this.untimed === 0) return notes;
-    const what = `${counted(this.untimed, "lines")} without a timestamp`;
+    const what = `${pluralize(this.untimed, "lines")} without a timestamp`;
     return [...notes, `${what} ${this.untimed === 1 ? "gets" : "get"} the current time`];
   }
 
   async #findOverwrites(): Promise<void> {
     const { link, tally, blocks } = this.#job;
-    const overwrites = new PointOverwrites([]);
+    const overwrites = new PointOverwriteDetector([]);
     try {
-      const compared = new Set<Measured>();
+      const compared = new Set<MeasurementState>();
       for (const measured of new Set(this.#measurements.values())) {
         const { span, rules, spans } = measured;
         const range = { link, tally, ...measured };
-        const hasStored = rules.isStored && span.rows > 0 && (await addStored(range, overwrites));
+        const hasStored =
+          rules.isStored && span.rows > 0 && (await addStoredPoints(range, overwrites));
         if (hasStored || spans === undefined) compared.add(measured);
         spans?.clear();
       }
@@ -253,7 +259,7 @@ export class LineSurvey {
       found.report(tally);
       this.lines.replaced = found.lost + found.repeated;
       if (found.repeated === 0) return;
-      const lines = counted(found.repeated, "lines");
+      const lines = pluralize(found.repeated, "lines");
       tally.note(`${lines} repeated with the same time, tags and values`);
     } finally {
       overwrites.close();
@@ -262,11 +268,11 @@ export class LineSurvey {
 
   async #collect(
     block: LineBlock,
-    compared: ReadonlySet<Measured>,
-    overwrites: PointOverwrites,
+    compared: ReadonlySet<MeasurementState>,
+    overwrites: PointOverwriteDetector,
   ): Promise<void> {
-    const reader = new LinePoints(block, this.#job.nowMs);
-    const known = new Map<LineSeries, Surveyed>();
+    const reader = new LinePointParser(block, this.#job.nowMs);
+    const known = new Map<LineSeries, SeriesState>();
     for (const place of block.points) {
       const point = reader.read(place);
       if (typeof point === "string") continue;
@@ -277,8 +283,8 @@ export class LineSurvey {
       const values = point.fields.map((field) => {
         return { name: field.name, value: storedValue(point, field, rules) };
       });
-      const time = nanosecondsAt(point.time);
-      overwrites.add({ tags: series.key, time, fields: comparedFields(values) }, place.line);
+      const time = toUnixNanoseconds(point.time);
+      overwrites.add({ tags: series.key, time, fields: comparableFields(values) }, place.line);
     }
   }
 }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { encodeDocument } from "../../bson/write.ts";
-import { documentsIn } from "./mongo-collections.ts";
+import { readBsonDocuments } from "./mongo-collections.ts";
 
-test("documentsIn() finds the documents however the file is split into chunks", async () => {
+test("readBsonDocuments() finds the documents however the file is split into chunks", async () => {
   const documents = [1, 2, 3].map((n) => encodeDocument(new Map([["n", "x".repeat(n)]])));
   const bytes = Buffer.concat(documents);
   for (const size of [1, 3, 5, 16, 100]) {
@@ -11,11 +11,11 @@ test("documentsIn() finds the documents however the file is split into chunks", 
       for (let at = 0; at < bytes.length; at += size) yield bytes.subarray(at, at + size);
     }
     const found: Buffer[] = [];
-    for await (const document of documentsIn(parts(), "a.bson")) found.push(document);
+    for await (const document of readBsonDocuments(parts(), "a.bson")) found.push(document);
     assert.deepEqual(found, documents);
   }
   async function* wrong(): AsyncGenerator<Buffer> {
     yield Buffer.from("id,name");
   }
-  await assert.rejects(documentsIn(wrong(), "a.bson").next(), /a.bson is damaged or cut/);
+  await assert.rejects(readBsonDocuments(wrong(), "a.bson").next(), /a.bson is damaged or cut/);
 });

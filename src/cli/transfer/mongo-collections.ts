@@ -12,33 +12,33 @@ import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { checkDocument, readField } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { documentIn } from "./document-fields.ts";
-import { asBytes, driverDocument } from "./driver-document.ts";
+import { subdocumentOf } from "./document-fields.ts";
+import { asRawCursor, toDriverDocument } from "./driver-document.ts";
 import { listCollections, listIndexes } from "./mongo-definitions.ts";
-import type { Definition, ListedCollection } from "./mongo-definitions.ts";
-import { isLeftOut, isOwnDatabase } from "./mongo-internals.ts";
+import type { CollectionDefinition, ListedCollection } from "./mongo-definitions.ts";
+import { isSkippedCollection, isInternalDatabase } from "./mongo-internals.ts";
 import { sourceBytes } from "./source-bytes.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 const DOCUMENT_BYTES_MAX = 64 * 1024 * 1024;
 
-export interface MongoCollection extends Definition {
+export interface MongoCollection extends CollectionDefinition {
   readonly database: string;
   readonly name: string;
   /** True if the dump has the collection's documents but no metadata file. */
   readonly lacksDefinition?: boolean;
   /** Yields all documents, or only those after the checkpoint position `after`. */
-  readonly documents: (after?: string) => AsyncIterable<MarkedDocument>;
+  readonly documents: (after?: string) => AsyncIterable<DocumentWithPosition>;
 }
 
-export interface Selection {
+export interface CollectionSelection {
   /** The database to read, or undefined for all databases. */
   readonly wanted: string | undefined;
   /** The tally to which unreadable collections are reported. */
   readonly tally: TransferTally;
 }
 
-export interface MarkedDocument {
+export interface DocumentWithPosition {
   readonly document: Buffer;
   /** Returns the document's checkpoint position. It is absent if the source cannot be resumed. */
   readonly mark?: (() => string) | undefined;
@@ -49,7 +49,7 @@ export interface MarkedDocument {
  */
 export async function* serverCollections(
   client: MongoClient,
-  { wanted, tally, isMongodb }: Selection & { readonly isMongodb: boolean },
+  { wanted, tally, isMongodb }: CollectionSelection & { readonly isMongodb: boolean },
 ): AsyncGenerator<MongoCollection, void, undefined> {
   const { databases } = await client.db().admin().listDatabases({ nameOnly: true });
   for (const { name: database } of databases) {
@@ -57,7 +57,9 @@ export async function* serverCollections(
     const db = client.db(database);
     // MongoDB's roles for reading any database do not cover its internal databases.
     const mayBeClosed = (error: unknown): error is MongoServerError => {
-      return error instanceof MongoServerError && isOwnDatabase(database) && wanted === undefined;
+      return (
+        error instanceof MongoServerError && isInternalDatabase(database) && wanted === undefined
+      );
     };
     const listed = await listCollections(db).catch((error: unknown) => {
       if (!mayBeClosed(error)) throw error;
@@ -65,7 +67,7 @@ export async function* serverCollections(
       return [];
     });
     for (const about of listed) {
-      if (isMongodb && isLeftOut(database, about.name, wanted)) continue;
+      if (isMongodb && isSkippedCollection(database, about.name, wanted)) continue;
       const collection = await serverCollection(db, about).catch((error: unknown) => {
         if (!(error instanceof MongoServerError)) throw error;
         tally.refuse(`Collection ${database}.${about.name}`, error.message);
@@ -91,25 +93,27 @@ async function serverCollection(db: Db, about: ListedCollection): Promise<MongoC
 async function* foundById(
   collection: Collection,
   after: string | undefined,
-): AsyncGenerator<MarkedDocument, void, undefined> {
-  const last = after === undefined ? undefined : driverDocument(Buffer.from(after, "base64"));
+): AsyncGenerator<DocumentWithPosition, void, undefined> {
+  const last = after === undefined ? undefined : toDriverDocument(Buffer.from(after, "base64"));
   // $gt outside of $expr would find only ids of the same type.
   const isBehind = { $expr: { $gt: ["$_id", { $literal: last?.get("_id") }] } };
   const filter = last === undefined ? {} : isBehind;
-  for await (const document of asBytes(collection.find(filter, { raw: true, sort: { _id: 1 } }))) {
+  for await (const document of asRawCursor(
+    collection.find(filter, { raw: true, sort: { _id: 1 } }),
+  )) {
     const id = (): Buffer => encodeDocument(new Map([["_id", readField(document, "_id") ?? null]]));
     yield { document, mark: () => id().toString("base64") };
   }
 }
 
-async function* foundInOrder(collection: Collection): AsyncGenerator<MarkedDocument, void> {
-  for await (const document of asBytes(collection.find({}, { raw: true }))) yield { document };
+async function* foundInOrder(collection: Collection): AsyncGenerator<DocumentWithPosition, void> {
+  for await (const document of asRawCursor(collection.find({}, { raw: true }))) yield { document };
 }
 
 /** Yields the documents of a dump file. The checkpoint position is the number of documents read. */
-async function* foundInFile(path: string, after = "0"): AsyncGenerator<MarkedDocument, void> {
+async function* foundInFile(path: string, after = "0"): AsyncGenerator<DocumentWithPosition, void> {
   let count = 0;
-  for await (const document of documentsIn(sourceBytes(path), basename(path))) {
+  for await (const document of readBsonDocuments(sourceBytes(path), basename(path))) {
     const own = ++count;
     if (own > Number(after)) yield { document, mark: () => String(own) };
   }
@@ -118,10 +122,10 @@ async function* foundInFile(path: string, after = "0"): AsyncGenerator<MarkedDoc
 /** Yields the collections in `folder`, which is a whole dump or one database of a dump. */
 export async function* folderCollections(
   folder: string,
-  { wanted, tally }: Selection,
+  { wanted, tally }: CollectionSelection,
 ): AsyncGenerator<MongoCollection, void, undefined> {
   const entries = await entriesOf(folder);
-  const oplog = await oplogOf(folder);
+  const oplog = await findOplogFile(folder);
   const folders: string[] = [];
   // stat() follows symbolic links.
   for (const { name } of entries) {
@@ -134,7 +138,7 @@ export async function* folderCollections(
     const database = each === "" ? basename(resolve(folder)) : each;
     if (wanted !== undefined && database !== wanted) continue;
     for (const [encoded, files] of await filesIn(join(folder, each), oplog)) {
-      if (isLeftOut(database, nameOf(encoded), wanted)) continue;
+      if (isSkippedCollection(database, nameOf(encoded), wanted)) continue;
       const collection = await dumpedCollection({ database, name: nameOf(encoded) }, files);
       const place = `Collection ${database}.${collection.name}`;
       if (collection.type === "timeseries") {
@@ -187,7 +191,7 @@ async function dumpedCollection(
  * Returns the path of the oplog from `mongodump --oplog`, if any. A collection named "oplog" is
  * recognized by its metadata file.
  */
-export async function oplogOf(folder: string): Promise<string | undefined> {
+export async function findOplogFile(folder: string): Promise<string | undefined> {
   const names = (await entriesOf(folder)).map(({ name }) => name);
   if (names.some((name) => name.startsWith("oplog.metadata.json"))) return undefined;
   const file = names.find((name) => /^oplog\.bson(?:\.gz)?$/.test(name));
@@ -216,15 +220,17 @@ function noDump(folder: string): CronosError {
   return new CronosError("NOT_FOUND", `No dump in ${folder}: ${expected}`);
 }
 
-async function* none(): AsyncGenerator<MarkedDocument, void, undefined> {}
+async function* none(): AsyncGenerator<DocumentWithPosition, void, undefined> {}
 
-async function definitionIn(file: string): Promise<Definition & { readonly name?: string }> {
+async function definitionIn(
+  file: string,
+): Promise<CollectionDefinition & { readonly name?: string }> {
   const parts: Buffer[] = [];
   for await (const part of sourceBytes(file)) parts.push(part);
   const text = Buffer.concat(parts).toString("utf8");
   // In validators and pipelines, $regex is an operator.
   const about = parseExtendedDocument(text, { what: basename(file), isQuery: true });
-  const options = documentIn(about, "options");
+  const options = subdocumentOf(about, "options");
   const listed = about.get("indexes");
   const name = about.get("collectionName");
   // Old versions of mongodump did not write the type.
@@ -235,7 +241,7 @@ async function definitionIn(file: string): Promise<Definition & { readonly name?
 }
 
 /** Splits a byte stream into length-prefixed BSON documents and validates each. */
-export async function* documentsIn(
+export async function* readBsonDocuments(
   parts: AsyncIterable<Buffer>,
   file: string,
 ): AsyncGenerator<Buffer, void, undefined> {

@@ -12,8 +12,8 @@ import type { BsonDocument, BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { directionOf } from "../../models/documents/bucket.ts";
 import { fullCollation } from "../../mql/full-collation.ts";
-import { documentFrom, documentIn, withoutFields } from "./document-fields.ts";
-import { asBytes, driverDocument } from "./driver-document.ts";
+import { documentFrom, subdocumentOf, withoutFields } from "./document-fields.ts";
+import { asRawCursor, toDriverDocument } from "./driver-document.ts";
 
 /** MongoDB before 6.2 rounds the size of a capped collection up to a multiple of this. */
 const CAPPED_SIZE_STEP = 256;
@@ -33,22 +33,24 @@ const defaultOptions = documentFrom({
   changeStreamPreAndPostImages: documentFrom({ enabled: false }),
 });
 
-export interface Definition {
+export interface CollectionDefinition {
   /** "collection", "view" or "timeseries". */
   readonly type: string;
   readonly options: BsonDocument;
   readonly indexes: readonly BsonDocument[];
 }
 
-export type ListedCollection = Omit<Definition, "indexes"> & { readonly name: string };
+export type ListedCollection = Omit<CollectionDefinition, "indexes"> & { readonly name: string };
 
 export async function listCollections(db: Db, filter: Document = {}): Promise<ListedCollection[]> {
   const found: ListedCollection[] = [];
-  for await (const bytes of asBytes(db.listCollections(filter, { nameOnly: false, raw: true }))) {
+  for await (const bytes of asRawCursor(
+    db.listCollections(filter, { nameOnly: false, raw: true }),
+  )) {
     const about = readDocument(bytes);
     const name = String(about.get("name"));
     const type = String(about.get("type") ?? "collection");
-    found.push({ name, type, options: documentIn(about, "options") });
+    found.push({ name, type, options: subdocumentOf(about, "options") });
   }
   return found;
 }
@@ -56,7 +58,7 @@ export async function listCollections(db: Db, filter: Document = {}): Promise<Li
 export async function listIndexes(db: Db, about: ListedCollection): Promise<BsonDocument[]> {
   if (about.type === "view") return [];
   const found: BsonDocument[] = [];
-  for await (const bytes of asBytes(db.collection(about.name).listIndexes({ raw: true }))) {
+  for await (const bytes of asRawCursor(db.collection(about.name).listIndexes({ raw: true }))) {
     found.push(readDocument(bytes));
   }
   return found;
@@ -87,7 +89,7 @@ export function createIndex(
 
 async function refusalOf(db: Db, command: BsonDocument): Promise<string | undefined> {
   const bytes = encodeDocument(command);
-  const sent = driverDocument(bytes);
+  const sent = toDriverDocument(bytes);
   if (!bytes.equals(BSON.serialize(sent))) return "it has a value that the driver would change";
   try {
     await db.command(Object.fromEntries(sent));

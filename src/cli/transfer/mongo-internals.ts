@@ -16,7 +16,7 @@ const configNames =
   "\\w*[rR]esharding.* localRenameParticipants collection_critical_sections " +
   "user_writes_critical_sections fast_count_\\w*";
 
-const inOwnDatabase: ReadonlyMap<string, RegExp> = new Map([
+const internalCollections: ReadonlyMap<string, RegExp> = new Map([
   ["admin", namesPattern("tempusers temproles")],
   ["config", namesPattern(configNames)],
   ["local", namesPattern("startup_log oplog\\..* replset\\..* me sources slaves clustermanager")],
@@ -26,21 +26,25 @@ function namesPattern(names: string): RegExp {
   return new RegExp(`^(?:\\$cmd|system\\.(?!js$).*|${names.replaceAll(" ", "|")})$`);
 }
 
-export function isOwnDatabase(database: string): boolean {
-  return inOwnDatabase.has(database);
+export function isInternalDatabase(database: string): boolean {
+  return internalCollections.has(database);
 }
 
 /** Returns true if the collection stores users or roles. */
-export function hasAccounts(name: string): boolean {
+export function isAccountCollection(name: string): boolean {
   return accounts.test(name);
 }
 
 /** Returns true if an import silently skips the collection. `wanted` is the value of --db. */
-export function isLeftOut(database: string, name: string, wanted: string | undefined): boolean {
+export function isSkippedCollection(
+  database: string,
+  name: string,
+  wanted: string | undefined,
+): boolean {
   if (wanted !== undefined && database !== wanted) return true;
-  if (hasAccounts(name)) return false;
+  if (isAccountCollection(name)) return false;
   if (everywhere.test(name) || name === "$admin.system.version") return true;
-  const isInternal = inOwnDatabase.get(database)?.test(name) === true;
+  const isInternal = internalCollections.get(database)?.test(name) === true;
   // If --db names an internal database, its collections are copied, except for system.*.
   return isInternal && (wanted === undefined || name.startsWith("system."));
 }

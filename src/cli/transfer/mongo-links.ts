@@ -2,13 +2,13 @@
 import { MongoClient } from "mongodb";
 import { isError } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
-import { targetUrl } from "../http-target.ts";
+import { parseServerUrl } from "../http-target.ts";
 import { serverLogin, serverUrl } from "./server-link.ts";
-import type { TransferGiven } from "./transfer-options.ts";
+import type { TransferFlags } from "./transfer-options.ts";
 
 const CONNECT_MS_MAX = 10_000;
 
-export interface MongoGiven extends TransferGiven {
+export interface MongoTransferFlags extends TransferFlags {
   readonly db?: string;
   readonly namespace?: string;
   readonly mongo?: string;
@@ -22,11 +22,11 @@ export function openMongodb(url: string): Promise<MongoClient> {
   return connected(url, "MongoDB", CONNECT_MS_MAX);
 }
 
-export async function openOwnMongo(
-  given: MongoGiven,
+export async function openCronosMongoClient(
+  given: MongoTransferFlags,
   waitMs = CONNECT_MS_MAX,
 ): Promise<MongoClient> {
-  const url = ownUrl(given);
+  const url = cronosMongoUrl(given);
   const client = await connected(url, "CronosDB; start it with --mongo-addr", waitMs);
   // Check that the server is CronosDB. The default port may belong to a local MongoDB, which is
   // often the source.
@@ -37,19 +37,19 @@ export async function openOwnMongo(
   if (about === undefined || about["gitVersion"] === "cronosdb") return client;
   await client.close();
   const expected = "expected CronosDB; pass its --mongo-addr as --mongo host:port";
-  throw new CronosError("INVALID_ARGUMENT", `${shownUrl(url)} is MongoDB: ${expected}`);
+  throw new CronosError("INVALID_ARGUMENT", `${displayUrl(url)} is MongoDB: ${expected}`);
 }
 
-function ownUrl(given: MongoGiven): string {
+function cronosMongoUrl(given: MongoTransferFlags): string {
   const { mongo } = given;
-  const http = targetUrl(serverUrl(given));
+  const http = parseServerUrl(serverUrl(given));
   const { user = "", password = "" } = serverLogin(given) ?? {};
   const login = password === "" ? "" : `${[user, password].map(encodeURIComponent).join(":")}@`;
   const tls = http.protocol === "https:" ? "&tls=true" : "";
   return `mongodb://${login}${mongo ?? `${http.hostname}:27017`}/?directConnection=true${tls}`;
 }
 
-function shownUrl(url: string): string {
+function displayUrl(url: string): string {
   return url.replace(/\/\/[^/]*@/, "//").replace(/\/?\?.*/, "");
 }
 
@@ -57,7 +57,7 @@ async function connected(url: string, what: string, waitMs: number): Promise<Mon
   try {
     return await new MongoClient(url, { serverSelectionTimeoutMS: waitMs }).connect();
   } catch (error) {
-    const text = `No answer from ${shownUrl(url)} (${what}): ${messageOf(error)}`;
+    const text = `No answer from ${displayUrl(url)} (${what}): ${messageOf(error)}`;
     throw new CronosError("UNAVAILABLE", text, { cause: error });
   }
 }

@@ -4,11 +4,11 @@ import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { copyCollection } from "./copy-collection.ts";
-import { predictingTarget } from "./mongo-prediction.ts";
-import { openRehearsal } from "./mongo-rehearsal.ts";
+import { dryRunTarget } from "./mongo-prediction.ts";
+import { openScratchDatabase } from "./mongo-rehearsal.ts";
 
-test("predictingTarget() checks the source's unique indexes without a server", async (t) => {
-  const { client, close } = await openRehearsal();
+test("dryRunTarget() checks the source's unique indexes without a server", async (t) => {
+  const { client, close } = await openScratchDatabase();
   t.after(close);
   async function* documents() {
     for (const id of [1, 2]) yield { document: encodeDocument(new Map([["_id", id]])) };
@@ -18,7 +18,7 @@ test("predictingTarget() checks the source's unique indexes without a server", a
   const collection = { ...definition, database: "d", name: "c", documents };
   const summary = await summaryOf(async (tally) => {
     const parts = { db: client.db("d"), stored: undefined, tally };
-    await copyCollection(collection, await predictingTarget(parts, collection), tally);
+    await copyCollection(collection, await dryRunTarget(parts, collection), tally);
   });
   assert.match(summary, /^2 items written, 1 refused\nIndex u of d.c: E11000 .* \{ u: null \}/);
 });

@@ -9,8 +9,8 @@ import { CronosError } from "../../base/errors.ts";
 import type { CollectionTarget } from "./copy-collection.ts";
 import { withoutFields } from "./document-fields.ts";
 import { DocumentRules } from "./document-rules.ts";
-import { asBytes } from "./driver-document.ts";
-import { documentPlace } from "./insert-batch.ts";
+import { asRawCursor } from "./driver-document.ts";
+import { documentLabel } from "./insert-batch.ts";
 import type { MongoCollection } from "./mongo-collections.ts";
 import {
   createCollection,
@@ -18,11 +18,11 @@ import {
   listCollections,
   listIndexes,
 } from "./mongo-definitions.ts";
-import type { Definition } from "./mongo-definitions.ts";
-import { asOrdinary } from "./mongo-timeseries.ts";
+import type { CollectionDefinition } from "./mongo-definitions.ts";
+import { toOrdinaryCollection } from "./mongo-timeseries.ts";
 import { compareWithStored } from "./stored-documents.ts";
 import type { TransferTally } from "./transfer-tally.ts";
-import { noteUnchecked } from "./unchecked-limits.ts";
+import { noteUncheckedRules } from "./unchecked-limits.ts";
 
 const UNAUTHORIZED = 13;
 
@@ -34,7 +34,7 @@ interface Parts {
   readonly tally: TransferTally;
 }
 
-export async function predictingTarget(
+export async function dryRunTarget(
   parts: Parts,
   collection: MongoCollection,
 ): Promise<CollectionTarget> {
@@ -48,11 +48,13 @@ export async function predictingTarget(
     // The real run bypasses validation if the source has a validator.
     options: collection.options.has("validator") ? withoutFields(options, "validator") : options,
     indexes,
-    laterIndexes: asOrdinary(collection).indexes.filter((index) => !names.has(index.get("name"))),
+    laterIndexes: toOrdinaryCollection(collection).indexes.filter(
+      (index) => !names.has(index.get("name")),
+    ),
     stored: () => (stored === undefined || existing === undefined ? [] : storedIn(stored, name)),
   });
   const passes = (document: Buffer, fault: string | undefined): boolean => {
-    if (fault !== undefined) tally.refuse(documentPlace(collection, document), fault);
+    if (fault !== undefined) tally.refuse(documentLabel(collection, document), fault);
     return fault === undefined;
   };
   const sender: CollectionTarget["sender"] = (batch) => async () => {
@@ -63,12 +65,12 @@ export async function predictingTarget(
       if (taken.has(each)) continue;
       if (rules.isEmpty || passes(each, await rules.conflict(each))) tally.wrote(1);
     }
-    noteUnchecked(tally, rules.unchecked());
+    noteUncheckedRules(tally, rules.unchecked());
     return [...taken];
   };
   const indexFault = async (index: string): Promise<string | undefined> => {
     const fault = await rules.indexFault(index);
-    noteUnchecked(tally, rules.unchecked());
+    noteUncheckedRules(tally, rules.unchecked());
     return fault;
   };
   return { db, stored, sender, indexFault, isDryRun: true };
@@ -78,7 +80,7 @@ export async function predictingTarget(
 async function mirror(
   { db, stored, tally }: Parts,
   { database, name }: MongoCollection,
-): Promise<Definition | undefined> {
+): Promise<CollectionDefinition | undefined> {
   if (stored === undefined) return undefined;
   try {
     const [about] = await listCollections(stored, { name });
@@ -89,14 +91,14 @@ async function mirror(
     return { ...about, indexes };
   } catch (error) {
     if (!isUnauthorized(error)) throw error;
-    noteUnchecked(tally, [`the options and indexes of ${database}.${name} (no access)`]);
+    noteUncheckedRules(tally, [`the options and indexes of ${database}.${name} (no access)`]);
     return undefined;
   }
 }
 
 async function* storedIn(db: Db, name: string): AsyncGenerator<Buffer, void> {
   try {
-    yield* asBytes(db.collection(name).find({}, { raw: true }));
+    yield* asRawCursor(db.collection(name).find({}, { raw: true }));
   } catch (cause) {
     if (!isUnauthorized(cause)) throw cause;
     throw new CronosError("PERMISSION_DENIED", `Cannot read ${name}`, { cause });

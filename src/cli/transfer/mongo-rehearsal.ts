@@ -9,12 +9,12 @@ import { mongoCommands } from "../../protocols/mongo/commands.ts";
 import { listenMongo } from "../../protocols/mongo/listen.ts";
 import { openMongodb } from "./mongo-links.ts";
 
-export interface MongoRehearsal {
+export interface MongoScratchDatabase {
   readonly client: MongoClient;
   readonly close: () => Promise<void>;
 }
 
-export async function openRehearsal(): Promise<MongoRehearsal> {
+export async function openScratchDatabase(): Promise<MongoScratchDatabase> {
   const engine = await open(":memory:", { clock: "real" });
   const listener = await listenMongo({
     host: "127.0.0.1",

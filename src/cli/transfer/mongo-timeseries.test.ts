@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { parseExtendedDocument, printExtendedJson } from "../../bson/extended-json.ts";
 import { encodeDocument } from "../../bson/write.ts";
-import { asOrdinary, measurementsOf } from "./mongo-timeseries.ts";
+import { toOrdinaryCollection, measurementsOf } from "./mongo-timeseries.ts";
 
 const options = parseExtendedDocument('{"timeseries":{"timeField":"t"},"expireAfterSeconds":60}');
 const definition = { type: "timeseries", options, indexes: [] };
@@ -26,10 +26,13 @@ test("measurementsOf() gives the same _ids in whatever order it reads", async ()
   assert.deepEqual(await read(texts.toReversed()), found);
 });
 
-test("asOrdinary() does not use a partial index for the expiry of all measurements", () => {
+test("toOrdinaryCollection() does not use a partial index for the expiry of all measurements", () => {
   const text = '{"key":{"t":1},"name":"t_1","partialFilterExpression":{"m":1}}';
   const partial = parseExtendedDocument(text);
-  const [kept, expiry = new Map()] = asOrdinary({ ...definition, indexes: [partial] }).indexes;
+  const [kept, expiry = new Map()] = toOrdinaryCollection({
+    ...definition,
+    indexes: [partial],
+  }).indexes;
   assert.equal(kept, partial);
   assert.deepEqual([...expiry.values()], [new Map([["t", 1]]), "t_expiry", 60]);
 });

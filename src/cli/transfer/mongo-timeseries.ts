@@ -10,27 +10,29 @@ import { BsonDate, ObjectId } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { idKeyOf, withId, withNewId } from "../../models/documents/bucket-writer.ts";
-import { counted } from "./counted.ts";
+import { pluralize } from "./counted.ts";
 import { documentDigest } from "./document-digest.ts";
-import type { MarkedDocument, MongoCollection } from "./mongo-collections.ts";
-import { documentFrom, documentIn, withoutFields } from "./document-fields.ts";
-import type { Definition } from "./mongo-definitions.ts";
+import type { DocumentWithPosition, MongoCollection } from "./mongo-collections.ts";
+import { documentFrom, subdocumentOf, withoutFields } from "./document-fields.ts";
+import type { CollectionDefinition } from "./mongo-definitions.ts";
 import { SortedLines } from "./sorted-lines.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-export function isTimeseries({ options }: Definition): boolean {
+export function isTimeseries({ options }: CollectionDefinition): boolean {
   return options.has("timeseries");
 }
 
-function timeFieldOf({ options }: Definition): string {
-  return String(documentIn(options, "timeseries").get("timeField"));
+function timeFieldOf({ options }: CollectionDefinition): string {
+  return String(subdocumentOf(options, "timeseries").get("timeField"));
 }
 
 /**
  * Returns the options and indexes of the equivalent ordinary collection. Expiry becomes a TTL index
  * on the time field.
  */
-export function asOrdinary(definition: Definition): Omit<Definition, "type"> {
+export function toOrdinaryCollection(
+  definition: CollectionDefinition,
+): Omit<CollectionDefinition, "type"> {
   if (!isTimeseries(definition)) return definition;
   const { indexes } = definition;
   const options = withoutFields(definition.options, "timeseries", "expireAfterSeconds");
@@ -39,7 +41,7 @@ export function asOrdinary(definition: Definition): Omit<Definition, "type"> {
   const field = timeFieldOf(definition);
   const own = indexes.find((index) => {
     const isWhole = !index.has("partialFilterExpression");
-    return isWhole && [...documentIn(index, "key").keys()].join() === field;
+    return isWhole && [...subdocumentOf(index, "key").keys()].join() === field;
   });
   const isTaken = indexes.some((index) => index.get("name") === `${field}_1`);
   const name = isTaken ? `${field}_expiry` : `${field}_1`;
@@ -56,7 +58,7 @@ export function asOrdinary(definition: Definition): Omit<Definition, "type"> {
 export async function* measurementsOf(
   collection: MongoCollection,
   tally: TransferTally,
-): AsyncGenerator<MarkedDocument, void> {
+): AsyncGenerator<DocumentWithPosition, void> {
   const lines = new SortedLines();
   const timeField = timeFieldOf(collection);
   let shared = 0;
@@ -80,7 +82,7 @@ export async function* measurementsOf(
       } else {
         const isKept = copy === 0 && hasValidId(document);
         if (!isKept || key === last.key) shared++;
-        yield { document: isKept ? document : withOwnId(document, copy) };
+        yield { document: isKept ? document : withUniqueId(document, copy) };
       }
       last = { key, digest, copy };
     }
@@ -89,7 +91,7 @@ export async function* measurementsOf(
   }
   const place = `${collection.database}.${collection.name}`;
   const note = (count: number, text: string): void => {
-    if (count > 0) tally.note(`${place}: ${counted(count, "measurements")} ${text}`);
+    if (count > 0) tally.note(`${place}: ${pluralize(count, "measurements")} ${text}`);
   };
   note(missing, "without an _id: an ObjectId is derived from the content");
   note(shared, "with a repeated or invalid _id: it becomes {id, digest}");
@@ -115,7 +117,7 @@ function hasValidId(measurement: Buffer): boolean {
  * Gives a measurement a unique compound _id. `copy` is the number of identical measurements before
  * it.
  */
-export function withOwnId(measurement: Buffer, copy = 0): Buffer {
+export function withUniqueId(measurement: Buffer, copy = 0): Buffer {
   const document = readDocument(measurement);
   const id = document.get("_id") ?? null;
   const digest = documentDigest(document);

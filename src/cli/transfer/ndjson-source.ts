@@ -4,12 +4,12 @@ import { printDecimal } from "../../bson/decimal-text.ts";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
 import { Decimal128 } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import { isUnsignedOnly } from "./cell-numbers.ts";
-import { shownCell } from "./conversions.ts";
+import { needsUint64 } from "./cell-numbers.ts";
+import { cellForMessage } from "./conversions.ts";
 import type { CountConversion } from "./conversions.ts";
 import {
-  preciseDates,
-  repeatedName,
+  findSubMillisecondDates,
+  findDuplicateMember,
   withExactNumbers,
   withPreciseDatesAsText,
 } from "./json-losses.ts";
@@ -47,10 +47,10 @@ function rowOf(
   }
   try {
     const document = parseExtendedDocument(json, { what: "It", line });
-    const twice = repeatedName(json);
-    if (twice !== undefined) return { line, reason: `it has two fields ${shownCell(twice)}` };
+    const twice = findDuplicateMember(json);
+    if (twice !== undefined) return { line, reason: `it has two fields ${cellForMessage(twice)}` };
     if (isSeries) return { line, document: pointValues(json, document) };
-    for (const date of preciseDates(json)) count("", "truncated", date);
+    for (const date of findSubMillisecondDates(json)) count("", "truncated", date);
     const exact = withExactNumbers(json, (digits) => count("", "asDecimal", digits));
     return { line, document: exact === json ? document : parseExtendedDocument(exact) };
   } catch (error) {
@@ -67,7 +67,7 @@ function pointValues(json: string, parsed: BsonDocument): BsonDocument {
   if (exact === json) return parsed;
   const members = Array.from(parseExtendedDocument(exact), ([name, value]) => {
     const digits = value instanceof Decimal128 ? printDecimal(value) : "";
-    return [name, isUnsignedOnly(digits) ? BigInt(digits) : value] as const;
+    return [name, needsUint64(digits) ? BigInt(digits) : value] as const;
   });
   return new Map(members);
 }

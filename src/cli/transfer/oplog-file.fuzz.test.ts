@@ -7,7 +7,7 @@ import fc from "fast-check";
 import { BSON } from "mongodb";
 import { rounds, testSeed } from "../../../test/support/torture.ts";
 import { isCronosError } from "../../base/errors.ts";
-import { refuseOplog } from "./oplog-file.ts";
+import { reportUnappliedOplog } from "./oplog-file.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const write = fc.record({
@@ -15,13 +15,13 @@ const write = fc.record({
   ns: fc.constantFrom("shop.a", "shop.b.c", "config.transactions"),
 });
 
-test("refuseOplog() counts each write, also in transactions, and refuses damage", async (t) => {
+test("reportUnappliedOplog() counts each write, also in transactions, and refuses damage", async (t) => {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-oplog-"));
   t.after(() => rmSync(folder, { recursive: true }));
   const refusedOf = async (bytes: Buffer): Promise<number> => {
     writeFileSync(join(folder, "oplog.bson"), bytes);
     const tally = new TransferTally("documents", { write: undefined, now: () => 0 });
-    await refuseOplog(folder, undefined, tally);
+    await reportUnappliedOplog(folder, undefined, tally);
     return tally.refused;
   };
   const groups = fc.array(fc.array(write, { maxLength: 3 }), { minLength: 1, maxLength: 4 });

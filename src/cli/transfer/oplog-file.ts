@@ -5,9 +5,9 @@
 import { readField } from "../../bson/read.ts";
 import { isArray, isDocument } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { counted } from "./counted.ts";
-import { documentsIn, oplogOf } from "./mongo-collections.ts";
-import { isLeftOut } from "./mongo-internals.ts";
+import { pluralize } from "./counted.ts";
+import { readBsonDocuments, findOplogFile } from "./mongo-collections.ts";
+import { isSkippedCollection } from "./mongo-internals.ts";
 import { sourceBytes } from "./source-bytes.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
@@ -16,24 +16,25 @@ const REASON =
   "with mongorestore --oplogReplay, and import from that server";
 
 /** Counts the oplog's writes as rejected. If `wanted` is set, other databases are ignored. */
-export async function refuseOplog(
+export async function reportUnappliedOplog(
   folder: string,
   wanted: string | undefined,
   tally: TransferTally,
 ): Promise<void> {
-  const path = await oplogOf(folder);
+  const path = await findOplogFile(folder);
   if (path === undefined) return;
   const counts = new Map<string, number>();
-  for await (const entry of documentsIn(sourceBytes(path), "oplog.bson")) {
-    for (const place of writtenPlaces((name) => readField(entry, name))) {
+  for await (const entry of readBsonDocuments(sourceBytes(path), "oplog.bson")) {
+    for (const place of writtenCollections((name) => readField(entry, name))) {
       const [database = "", ...parts] = place.split(".");
       // Writes to a time series collection name its buckets.
       const name = parts.join(".").replace(/^system\.buckets\./, "");
-      if (!isLeftOut(database, name, wanted)) counts.set(place, (counts.get(place) ?? 0) + 1);
+      if (!isSkippedCollection(database, name, wanted))
+        counts.set(place, (counts.get(place) ?? 0) + 1);
     }
   }
   for (const [place, count] of counts) {
-    tally.refuse(`${counted(count, "writes")} to ${place}`, REASON);
+    tally.refuse(`${pluralize(count, "writes")} to ${place}`, REASON);
     tally.refuseMany(count - 1);
   }
   if (counts.size === 0) tally.note("oplog.bson has no writes to the imported databases");
@@ -43,10 +44,12 @@ export async function refuseOplog(
  * Returns "database.collection" for each write in an oplog entry. A transaction's entry has several
  * writes.
  */
-function writtenPlaces(field: (name: string) => BsonValue | undefined): string[] {
+function writtenCollections(field: (name: string) => BsonValue | undefined): string[] {
   if (field("op") === "n") return [];
   const command = field("op") === "c" ? field("o") : undefined;
   const inner = command !== undefined && isDocument(command) ? command.get("applyOps") : undefined;
   if (inner === undefined || !isArray(inner)) return [String(field("ns"))];
-  return inner.flatMap((each) => (isDocument(each) ? writtenPlaces((name) => each.get(name)) : []));
+  return inner.flatMap((each) =>
+    isDocument(each) ? writtenCollections((name) => each.get(name)) : [],
+  );
 }

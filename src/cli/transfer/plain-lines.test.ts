@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { plainLines } from "./plain-lines.ts";
+import { normalizeToUtf8Lines } from "./plain-lines.ts";
 
 const text = "# DML\nm,room=küche v=1\nm v=2\n";
 const cases: readonly (readonly [string, Buffer, string])[] = [
@@ -12,13 +12,13 @@ const cases: readonly (readonly [string, Buffer, string])[] = [
   ["both, cut between them", Buffer.from("12345678\r\nb\r\n"), "12345678\r\nb\r\n"],
 ];
 
-test("plainLines() gives UTF-8 with line feeds", async () => {
+test("normalizeToUtf8Lines() gives UTF-8 with line feeds", async () => {
   for (const [name, bytes, expected] of cases) {
     async function* parts(): AsyncGenerator<Buffer> {
       for (let at = 0; at < bytes.length; at += 9) yield bytes.subarray(at, at + 9);
     }
     const found: Buffer[] = [];
-    for await (const part of plainLines(parts())) found.push(part);
+    for await (const part of normalizeToUtf8Lines(parts())) found.push(part);
     assert.equal(String(Buffer.concat(found)), expected, name);
   }
 });

@@ -9,7 +9,7 @@ const mark = Buffer.from("\ufeff");
 const lineFeed = 0x0a;
 const carriageReturn = 0x0d;
 
-export async function* plainLines(
+export async function* normalizeToUtf8Lines(
   parts: AsyncIterable<Buffer>,
 ): AsyncGenerator<Buffer, void, undefined> {
   let decoder: TextDecoder | undefined;

@@ -6,9 +6,9 @@ import { freePort } from "../../../test/support/real-server.ts";
 import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 import { importInflux } from "./import-influx.ts";
-import { LineFile } from "./line-file.ts";
-import { ask, valuesOf } from "./series-schema.ts";
-import { ServerLink } from "./server-link.ts";
+import { LineProtocolImporter } from "./line-file.ts";
+import { runInfluxQuery, queryRows } from "./series-schema.ts";
+import { TransferHttpClient } from "./server-link.ts";
 
 const query = (name: string, call: string): string => {
   const select = `SELECT ${call}(v) INTO o FROM m GROUP BY time(1h)`;
@@ -17,10 +17,13 @@ const query = (name: string, call: string): string => {
 const policies = "SHOW RETENTION POLICIES ON d";
 
 /** Gives the server a database with a point, two policies and two continuous queries. */
-async function filled(server: string): Promise<ServerLink> {
-  const link = new ServerLink({ server });
-  await ask(link, "CREATE DATABASE d; CREATE RETENTION POLICY p ON d DURATION 10d REPLICATION 1");
-  await ask(link, `${query("same", "max")}; ${query("other", "min")}`);
+async function filled(server: string): Promise<TransferHttpClient> {
+  const link = new TransferHttpClient({ server });
+  await runInfluxQuery(
+    link,
+    "CREATE DATABASE d; CREATE RETENTION POLICY p ON d DURATION 10d REPLICATION 1",
+  );
+  await runInfluxQuery(link, `${query("same", "max")}; ${query("other", "min")}`);
   await link.text("/write", { query: { db: "d" }, body: "m v=1" });
   return link;
 }
@@ -33,7 +36,7 @@ async function listening(t: TestContext): Promise<string> {
 
 test("a file changes no policy or query of an existing database, and reports them", async (t) => {
   const link = await filled(await listening(t));
-  const before = await valuesOf(link, policies);
+  const before = await queryRows(link, policies);
   const alter = "ALTER RETENTION POLICY autogen ON d DURATION 1d";
   const create = "CREATE RETENTION POLICY p ON d DURATION 10d REPLICATION 1 DEFAULT";
   async function* parts(): AsyncGenerator<Buffer> {
@@ -41,27 +44,32 @@ test("a file changes no policy or query of an existing database, and reports the
     yield Buffer.from(lines.join("\n"));
   }
   for (const isDryRun of [true, false]) {
-    const run = await summaryOf((tally) => new LineFile(link, { isDryRun }, tally).write(parts));
+    const run = await summaryOf((tally) =>
+      new LineProtocolImporter(link, { isDryRun }, tally).write(parts),
+    );
     assert.match(run, /3 refused\nRetention policy autogen .*\nDefault .* p of d: .*\nLine 5: /);
   }
-  assert.deepEqual(await valuesOf(link, policies), before);
+  assert.deepEqual(await queryRows(link, policies), before);
 });
 
 test("a live import predicts and reports all that it leaves out, and keeps -0", async (t) => {
   const { http: source } = await wholeServer(t);
   const { http: server } = await wholeServer(t);
-  const from = new ServerLink({ server: source });
+  const from = new TransferHttpClient({ server: source });
   const to = await filled(server);
-  const before = await valuesOf(to, policies);
+  const before = await queryRows(to, policies);
   const now = Math.floor(Date.now() / 1000);
-  await ask(from, `CREATE DATABASE d; ${query("same", "max")}; ${query("other", "max")}`);
-  await ask(from, "CREATE RETENTION POLICY p ON d DURATION 52w REPLICATION 1 DEFAULT");
+  await runInfluxQuery(
+    from,
+    `CREATE DATABASE d; ${query("same", "max")}; ${query("other", "max")}`,
+  );
+  await runInfluxQuery(from, "CREATE RETENTION POLICY p ON d DURATION 52w REPLICATION 1 DEFAULT");
   const write = (rp: string, body: string) => {
     return from.text("/write", { query: { db: "d", rp, precision: "s" }, body });
   };
   await write("p", `old v=1 ${now - 20 * 86_400}\nzero v=-0 ${now}`);
   await write("autogen", `m v="text" ${now}`);
-  await ask(from, `CREATE SUBSCRIPTION s ON d.p DESTINATIONS ALL '${server}'`);
+  await runInfluxQuery(from, `CREATE SUBSCRIPTION s ON d.p DESTINATIONS ALL '${server}'`);
   const run = (given: { dryRun: boolean; server?: string }) => {
     return summaryOf((tally) => importInflux(source, { server, db: "d", ...given }, tally));
   };
@@ -78,7 +86,7 @@ test("a live import predicts and reports all that it leaves out, and keeps -0", 
     "",
   ]);
   assert.equal(await run({ dryRun: false }), predicted);
-  assert.deepEqual(await valuesOf(to, policies), before);
+  assert.deepEqual(await queryRows(to, policies), before);
   const zero = await to.ask("/query", { query: { q: "SELECT v FROM d.p.zero" } });
   assert.match(await zero.text(), /,-0\]/);
   const absent = await run({ dryRun: true, server: `127.0.0.1:${await freePort()}` });

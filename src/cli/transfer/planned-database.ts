@@ -10,7 +10,7 @@ import { normalShardDuration } from "../../models/series/catalog/retention-polic
 import { quotedName } from "./series-schema.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-export interface Policy {
+export interface PlannedRetentionPolicy {
   readonly name: string;
   /** The retention period, or 0 for unlimited. */
   readonly durationNs: bigint;
@@ -18,7 +18,7 @@ export interface Policy {
 }
 
 /** A policy of the source. Durations that it does not state are undefined. */
-export interface WantedPolicy {
+export interface SourceRetentionPolicy {
   readonly name: string;
   readonly durationNs: bigint | undefined;
   readonly shardDurationNs: bigint | undefined;
@@ -26,20 +26,24 @@ export interface WantedPolicy {
 }
 
 interface DatabaseState {
-  readonly policies: readonly Policy[];
+  readonly policies: readonly PlannedRetentionPolicy[];
   readonly defaultPolicy: string;
   /** The existing measurements, or undefined if the import creates the database. */
   readonly measurements?: ReadonlySet<string>;
 }
 
-export function policyOf(name: string, durationNs = 0n, groupNs?: bigint): Policy {
+export function plannedPolicyOf(
+  name: string,
+  durationNs = 0n,
+  groupNs?: bigint,
+): PlannedRetentionPolicy {
   return { name, durationNs, groupNs: normalShardDuration(groupNs, durationNs) };
 }
 
-export const autogen = policyOf("autogen");
+export const autogenPolicy = plannedPolicyOf("autogen");
 
 export class PlannedDatabase {
-  readonly policies: Map<string, Policy>;
+  readonly policies: Map<string, PlannedRetentionPolicy>;
   readonly measurements: ReadonlySet<string> | undefined;
   defaultPolicy: string;
   readonly #name: string;
@@ -55,7 +59,9 @@ export class PlannedDatabase {
     this.policies = new Map(policies.map((policy) => [policy.name, policy]));
     this.defaultPolicy = defaultPolicy;
     this.measurements = measurements;
-    const isPlain = policies.every((each) => each.name === autogen.name && isSame(each, autogen));
+    const isPlain = policies.every(
+      (each) => each.name === autogenPolicy.name && isSame(each, autogenPolicy),
+    );
     this.#mayChange = measurements === undefined || (measurements.size === 0 && isPlain);
   }
 
@@ -63,11 +69,11 @@ export class PlannedDatabase {
    * Returns the statements that define the policy. A difference that may not be applied is counted
    * as rejected.
    */
-  define(wanted: WantedPolicy, tally: TransferTally): Statement[] {
+  define(wanted: SourceRetentionPolicy, tally: TransferTally): Statement[] {
     const { name, durationNs, shardDurationNs } = wanted;
     const known = this.policies.get(name);
     const groupNs = shardDurationNs || known?.groupNs;
-    const policy = policyOf(name, durationNs ?? known?.durationNs, groupNs);
+    const policy = plannedPolicyOf(name, durationNs ?? known?.durationNs, groupNs);
     const parts = { name, database: this.#name, replication: 1 };
     const durations = { durationNs: policy.durationNs, shardDurationNs: policy.groupNs };
     const alter = { kind: "alter retention policy", ...parts, ...durations } as const;
@@ -105,6 +111,6 @@ export class PlannedDatabase {
   }
 }
 
-function isSame(a: Policy, b: Policy): boolean {
+function isSame(a: PlannedRetentionPolicy, b: PlannedRetentionPolicy): boolean {
   return a.durationNs === b.durationNs && a.groupNs === b.groupNs;
 }

@@ -5,11 +5,11 @@ import { decimalToDouble } from "../../bson/decimal.ts";
 import { printDecimal } from "../../bson/decimal-text.ts";
 import { BsonDate, Decimal128, Double, isNumeric, ObjectId } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { ExactDate } from "./cell-dates.ts";
+import { NanosecondDate } from "./cell-dates.ts";
 import { fitsFloat } from "./cell-numbers.ts";
 import type { CountConversion } from "./conversions.ts";
-import { escapedKey, quotedField, signedText } from "./line-protocol.ts";
-import { isWhole, timeOfRow } from "./row-times.ts";
+import { escapedKey, quotedField, stringWithSignedZero } from "./line-protocol.ts";
+import { isIntegerValue, timeOfRow } from "./row-times.ts";
 import type { TimeColumns } from "./row-times.ts";
 import type { FieldKind } from "./series-schema.ts";
 import type { PointField } from "./line-points.ts";
@@ -36,7 +36,7 @@ export interface Point {
  */
 export function widenedType(known: FieldType | undefined, value: BsonValue): FieldType {
   const whole = typeof value === "bigint" && value > INT64_MAX ? "unsigned" : "integer";
-  const number = isWhole(value) ? whole : "float";
+  const number = isIntegerValue(value) ? whole : "float";
   const own = typeof value === "boolean" ? "boolean" : isNumeric(value) ? number : "tag";
   if (known === undefined || known === own) return own;
   if (![known, own].every((type) => numberTypes.includes(type))) return "string";
@@ -88,10 +88,11 @@ export function fieldText(name: string, value: BsonValue, type: FieldType): stri
   if (type === "string") return quotedField(plainText(value));
   if (type === "boolean" && typeof value === "boolean") return String(value);
   if (type === "integer" && widenedType(undefined, value) === type) return `${String(value)}i`;
-  if (type === "unsigned" && isWhole(value) && Number(value) >= 0) return `${String(value)}u`;
+  if (type === "unsigned" && isIntegerValue(value) && Number(value) >= 0)
+    return `${String(value)}u`;
   if (type === "float" && isNumeric(value)) {
     const number = value instanceof Decimal128 ? decimalToDouble(value) : Number(plainText(value));
-    if (Number.isFinite(number)) return signedText(number);
+    if (Number.isFinite(number)) return stringWithSignedZero(number);
   }
   const how = type === "integer" ? `; --types '${name}=float' is for a new field` : "";
   throw refusal(`${name} is ${plainText(value)}, and the field has the type ${type}${how}`);
@@ -100,12 +101,13 @@ export function fieldText(name: string, value: BsonValue, type: FieldType): stri
 function plainText(value: BsonValue): string {
   if (value instanceof ObjectId) return value.hex;
   if (value instanceof Decimal128) return printDecimal(value);
-  if (value instanceof Double) return signedText(value.value);
+  if (value instanceof Double) return stringWithSignedZero(value.value);
   if (value instanceof BsonDate) {
-    const ns = value instanceof ExactDate && value.ns > 0 ? String(value.ns).padStart(6, "0") : "";
+    const ns =
+      value instanceof NanosecondDate && value.ns > 0 ? String(value.ns).padStart(6, "0") : "";
     return new Date(value.ms).toISOString().replace("Z", `${ns}Z`);
   }
-  if (typeof value !== "object") return signedText(value);
+  if (typeof value !== "object") return stringWithSignedZero(value);
   throw refusal("points have no lists, objects and other types of documents");
 }
 

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PointOverwrites, STORED } from "./point-overwrites.ts";
+import { PointOverwriteDetector, STORED_POINT_LINE } from "./point-overwrites.ts";
 
-test("PointOverwrites finds a row that is replaced much later", () => {
-  const overwrites = new PointOverwrites([]);
+test("PointOverwriteDetector finds a row that is replaced much later", () => {
+  const overwrites = new PointOverwriteDetector([]);
   const add = (time: number, value: string, line: number): void => {
     overwrites.add({ tags: "", time: BigInt(time), fields: [["v", value]] }, line);
   };
   for (let line = 1; line <= 25_000; line++) add(line, "1", line);
   add(1, "2", 25_001);
   add(2, "1", 25_002);
-  add(3, "9", STORED);
+  add(3, "9", STORED_POINT_LINE);
   const lost: number[] = [];
   const found = overwrites.find((line, by) => lost.push(line, by));
   overwrites.close();

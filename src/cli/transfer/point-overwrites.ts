@@ -2,12 +2,12 @@
  * Finds the rows of an import that share their time and tags, and so become one point. The points
  * are sorted on disk, so the input may have any size and order.
  */
-import { counted } from "./counted.ts";
-import { sortable, SortedLines } from "./sorted-lines.ts";
+import { pluralize } from "./counted.ts";
+import { sortableNumber, SortedLines } from "./sorted-lines.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /** The placeholder line number for a point that is already on the server. */
-export const STORED = 0;
+export const STORED_POINT_LINE = 0;
 const SAMPLE_ROWS_MAX = 2000;
 const SAMPLE_CHARACTERS_MAX = 1024 * 1024;
 const DISTINCT_MAX = 10_000;
@@ -29,7 +29,7 @@ interface Row {
   isLost: boolean;
 }
 
-export interface Overwrites {
+export interface OverwriteCounts {
   /** The number of rows that lose a value to a later row. */
   readonly lost: number;
   /** The number of rows that merge into an earlier row's point. */
@@ -42,7 +42,7 @@ export interface Overwrites {
   readonly tags: readonly string[];
 }
 
-export class PointOverwrites {
+export class PointOverwriteDetector {
   readonly #lines = new SortedLines();
   /** The values of each field that could be a tag, up to DISTINCT_MAX. */
   readonly #distinct: ReadonlyMap<string, Set<string>>;
@@ -53,15 +53,15 @@ export class PointOverwrites {
 
   add({ tags, time, fields }: ComparedPoint, line: number): void {
     const key = JSON.stringify(`${tags} ${time}`);
-    this.#lines.add([key, sortable(line), JSON.stringify(fields)].join("\t"));
-    for (const [name, value] of line === STORED ? [] : fields) {
+    this.#lines.add([key, sortableNumber(line), JSON.stringify(fields)].join("\t"));
+    for (const [name, value] of line === STORED_POINT_LINE ? [] : fields) {
       const values = this.#distinct.get(name);
       if (values !== undefined && values.size <= DISTINCT_MAX) values.add(value.slice(0, 64));
     }
   }
 
   /** `onLost` receives the line of each row that loses a value, and the line that replaces it. */
-  find(onLost: (line: number, by: number) => void): Overwrites {
+  find(onLost: (line: number, by: number) => void): OverwriteCounts {
     const found = { lost: 0, merged: 0, repeated: 0, replaced: 0 };
     const sample = new Map<string, Fields[]>();
     let rows = 0;
@@ -77,12 +77,12 @@ export class PointOverwrites {
     for (const { key, place, line, json, previous } of this.#shared()) {
       if (place === 0) endPoint();
       const fields = JSON.parse(json) as Fields;
-      if (line === STORED) {
+      if (line === STORED_POINT_LINE) {
         stored = fields;
         continue;
       }
       const row = { line, own: fields.length, isLost: false };
-      if (previous !== STORED) found.merged++;
+      if (previous !== STORED_POINT_LINE) found.merged++;
       for (const [name, value] of fields) {
         const before = latest.get(name);
         latest.set(name, { value, row });
@@ -104,7 +104,7 @@ export class PointOverwrites {
   }
 
   /** Like find(); `report` counts the rows that lose a value as refused, with this advice. */
-  examine(advice: string): Overwrites & { report(tally: TransferTally): void } {
+  examine(advice: string): OverwriteCounts & { report(tally: TransferTally): void } {
     const shown: (readonly [number, number])[] = [];
     const found = this.find((line, by) => {
       if (shown.length < LOST_SHOWN_MAX) shown.push([line, by]);
@@ -116,7 +116,7 @@ export class PointOverwrites {
       tally.refuseMany(found.lost - shown.length);
       if (found.replaced === 0) return;
       const verb = found.replaced === 1 ? "gets" : "get";
-      tally.note(`${counted(found.replaced, "existing points")} ${verb} different values`);
+      tally.note(`${pluralize(found.replaced, "existing points")} ${verb} different values`);
     };
     return { ...found, report };
   }
@@ -135,7 +135,7 @@ export class PointOverwrites {
       const [key = "", line, json = ""] = text.split("\t");
       const place = last?.key === key ? last.place + 1 : 0;
       const row = { key, line: Number(line), json, place };
-      if (last !== undefined && place === 1) yield { ...last, previous: STORED };
+      if (last !== undefined && place === 1) yield { ...last, previous: STORED_POINT_LINE };
       if (last !== undefined && place > 0) yield { ...row, previous: last.line };
       last = row;
     }

@@ -2,14 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { PointSink } from "./point-sink.ts";
-import { ServerLink } from "./server-link.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
 const quiet = { write: undefined, now: () => 0 };
 
 test("PointSink finds the lines that are refused, and writes the others", async () => {
   const { server, post } = await influxServer();
-  const link = new ServerLink({ server: await server.listen({ host: "127.0.0.1", port: 0 }) });
+  const link = new TransferHttpClient({
+    server: await server.listen({ host: "127.0.0.1", port: 0 }),
+  });
   const tally = new TransferTally("points", quiet);
   const texts = Array.from({ length: 50 }, (_, at) => `m,t=${at} f=${at} ${at}`);
   texts[7] = "m";

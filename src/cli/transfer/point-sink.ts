@@ -2,8 +2,8 @@
  * Writes line protocol to the server. If a batch is partly rejected, the first bad lines are found
  * by bisection. Resending stored lines is harmless as long as every line has a timestamp.
  */
-import { errorIn } from "../http-answer.ts";
-import type { ServerLink } from "./server-link.ts";
+import { extractErrorMessage } from "../http-answer.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 export interface PointTarget {
@@ -13,7 +13,7 @@ export interface PointTarget {
 }
 
 /** A line and its location in the input, such as "Line 7". */
-export interface PlacedLine {
+export interface LineWithLocation {
   readonly text: string;
   readonly place: string;
 }
@@ -23,14 +23,14 @@ export interface PointBatch {
   readonly body: string | Buffer;
   readonly count: number;
   /** Returns the individual lines. It is called only if the server rejects part of the batch. */
-  readonly lines: () => readonly PlacedLine[];
+  readonly lines: () => readonly LineWithLocation[];
 }
 
 export class PointSink {
-  readonly #link: ServerLink;
+  readonly #link: TransferHttpClient;
   readonly #tally: TransferTally;
 
-  constructor(link: ServerLink, tally: TransferTally) {
+  constructor(link: TransferHttpClient, tally: TransferTally) {
     this.#link = link;
     this.#tally = tally;
   }
@@ -42,7 +42,11 @@ export class PointSink {
   }
 
   /** Finds the rejected lines by bisection. `reason` is the server's error for all of `lines`. */
-  async #search(target: PointTarget, lines: readonly PlacedLine[], reason: string): Promise<void> {
+  async #search(
+    target: PointTarget,
+    lines: readonly LineWithLocation[],
+    reason: string,
+  ): Promise<void> {
     const [first] = lines;
     if (first === undefined) return;
     if (lines.length === 1) {
@@ -73,7 +77,7 @@ export class PointSink {
     const text = await answer.text();
     if (answer.ok) return undefined;
     if (answer.status !== 400) throw this.#link.refusal(answer.status, text);
-    return errorIn(text);
+    return extractErrorMessage(text);
   }
 }
 

@@ -2,7 +2,7 @@
  * Parses a chunk of a query response, preserving the large integers that JSON.parse() would round.
  */
 import type { SeriesTable } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 
 interface QueryChunk {
   readonly error?: string;
@@ -16,7 +16,7 @@ const hasLargeInteger = /[,[]-?\d{16,}[,\]]/;
 const stringOrLargeInteger = /"[^"\\]*(?:\\.[^"\\]*)*"|(?<=[,[])-?\d{16,}(?=[,\]])/g;
 
 /** Returns the series in one line of a chunked response. Throws if the line contains an error. */
-export function tablesIn(text: string, link: ServerLink): readonly SeriesTable[] {
+export function parseQueryChunk(text: string, link: TransferHttpClient): readonly SeriesTable[] {
   if (text === "") return [];
   const isLarge = hasLargeInteger.test(text);
   const chunk = (isLarge ? parseExactly(text) : JSON.parse(text)) as QueryChunk;

@@ -1,11 +1,11 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { wholeServer } from "../../../test/support/whole-server.ts";
-import { openOwnResp } from "./redis-links.ts";
-import { ask } from "./series-schema.ts";
-import { ServerLink } from "./server-link.ts";
+import { openCronosRespClient } from "./redis-links.ts";
+import { runInfluxQuery } from "./series-schema.ts";
+import { TransferHttpClient } from "./server-link.ts";
 
-function limit(link: ServerLink, whose: string, limits: object): Promise<string> {
+function limit(link: TransferHttpClient, whose: string, limits: object): Promise<string> {
   const headers = { "content-type": "application/json" };
   const body = JSON.stringify(limits);
   return link.text(`/api/v1/limits/${whose}`, { method: "PUT", headers, body });
@@ -13,9 +13,9 @@ function limit(link: ServerLink, whose: string, limits: object): Promise<string>
 
 test("transfers wait for rate limits over both protocols, and keep their order", async (t) => {
   const { http: server, resp: address } = await wholeServer(t);
-  const link = new ServerLink({ server });
-  await ask(link, "CREATE DATABASE d");
-  const resp = await openOwnResp({ server, resp: address }, { createsNamespace: false });
+  const link = new TransferHttpClient({ server });
+  await runInfluxQuery(link, "CREATE DATABASE d");
+  const resp = await openCronosRespClient({ server, resp: address }, { createsNamespace: false });
   t.after(() => resp.close());
   await limit(link, "users/default", { requestsPerSecond: 100, pointsPerSecond: 1000 });
   const replies = await resp.run(Array.from({ length: 130 }, (_, n) => ["SET", "k", n]));
@@ -25,12 +25,12 @@ test("transfers wait for rate limits over both protocols, and keep their order",
     const body = Array.from({ length: 600 }, (_, n) => `m ${name}=1 ${n}`).join("\n");
     await link.text("/write", { query: { db: "d" }, body });
   }
-  assert.equal((await ask(link, "SELECT count(c) FROM d..m"))[0]?.values?.[0]?.[1], 600);
+  assert.equal((await runInfluxQuery(link, "SELECT count(c) FROM d..m"))[0]?.values?.[0]?.[1], 600);
 });
 
 test("an exceeded quota ends a transfer, and is not a usage error", async (t) => {
   const { http: server } = await wholeServer(t);
-  const link = new ServerLink({ server });
+  const link = new TransferHttpClient({ server });
   await limit(link, "namespaces/global", { pendingEvents: 1 });
   const publish = (id: string): Promise<string> => {
     const body = JSON.stringify({ id, delayMs: 1e7, payload: "x" });

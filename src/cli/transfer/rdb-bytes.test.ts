@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { decompressLzf } from "../../models/keys/rdb/rdb-input.ts";
-import { RdbBytes } from "./rdb-bytes.ts";
+import { RdbStreamReader } from "./rdb-bytes.ts";
 
-function bytesOf(...parts: readonly (readonly number[])[]): RdbBytes {
+function bytesOf(...parts: readonly (readonly number[])[]): RdbStreamReader {
   async function* given(): AsyncGenerator<Buffer> {
     for (const part of parts) yield Buffer.from(part);
   }
-  return new RdbBytes(given());
+  return new RdbStreamReader(given());
 }
 
-test("RdbBytes reads lengths of all sizes, and integer-encoded and compressed strings", async () => {
+test("RdbStreamReader reads lengths of all sizes, and integer-encoded and compressed strings", async () => {
   const lengths = bytesOf([5, 0x41], [0x02, 0x80, 0, 1, 0], [0, 0x81, 0, 0, 0, 1, 0, 0, 0, 0]);
   const read = [await lengths.length(), await lengths.length(), await lengths.length()];
   assert.deepEqual([...read, await lengths.length()], [5, 258, 65_536, 2 ** 32]);

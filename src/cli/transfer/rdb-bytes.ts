@@ -5,9 +5,9 @@ import { invalidDumpError, RdbInput, TEXT_BYTES_MAX } from "../../models/keys/rd
 import type { RdbReader } from "../../models/keys/rdb/rdb-input.ts";
 import { bytesOfPart } from "../../models/keys/rdb/value-parts.ts";
 import type { ValuePart } from "../../models/keys/rdb/value-parts.ts";
-import { PIECE_BYTES, PIECE_PARTS } from "./redis-keys.ts";
+import { KEY_PIECE_BYTES_MAX, KEY_PIECE_ELEMENTS_MAX } from "./redis-keys.ts";
 
-export class RdbBytes {
+export class RdbStreamReader {
   readonly #parts: AsyncIterator<Buffer>;
   readonly #crc = new Crc64();
   readonly #input = new RdbInput();
@@ -58,7 +58,7 @@ export class RdbBytes {
       if (done === true) break;
       rest += value.toString("latin1", 0, 41);
     }
-    if (/^[*#]/.test(rest)) throw hasCommands();
+    if (/^[*#]/.test(rest)) throw appendOnlyFileError();
     if (!/^(?:[\da-f]{40})?$/.test(rest)) throw invalidDumpError("it has bytes after its end");
   }
 
@@ -76,7 +76,10 @@ export class RdbBytes {
     return this.#read(this.#input.text());
   }
 
-  /** Yields the elements of a value in batches, bounded by PIECE_PARTS and PIECE_BYTES. */
+  /**
+   * Yields the elements of a value in batches, bounded by KEY_PIECE_ELEMENTS_MAX and
+   * KEY_PIECE_BYTES_MAX.
+   */
   async *value(read: (input: RdbInput) => RdbReader<void, ValuePart>): AsyncGenerator<ValuePart[]> {
     const reading = read(this.#input);
     let parts: ValuePart[] = [];
@@ -88,7 +91,7 @@ export class RdbBytes {
         continue;
       }
       bytes += bytesOfPart(value);
-      if (parts.push(value) === PIECE_PARTS || bytes >= PIECE_BYTES) {
+      if (parts.push(value) === KEY_PIECE_ELEMENTS_MAX || bytes >= KEY_PIECE_BYTES_MAX) {
         yield parts;
         parts = [];
         bytes = 0;
@@ -105,7 +108,7 @@ export class RdbBytes {
   }
 }
 
-export function hasCommands(): CronosError {
+export function appendOnlyFileError(): CronosError {
   const what = "The source is an append-only file, whose commands are not replayed";
   const how = "load it with redis-server --appendonly yes, and import from redis://host:6379";
   return new CronosError("INVALID_ARGUMENT", `${what}: ${how}`);

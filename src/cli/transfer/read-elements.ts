@@ -7,7 +7,7 @@ import { adjacentId, idText, parseId } from "../../models/keys/streams/stream-id
 import type { StreamId } from "../../models/keys/streams/stream-id.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
-import { bytesOfKey, PIECE_BYTES, PIECE_PARTS } from "./redis-keys.ts";
+import { bytesOfKey, KEY_PIECE_BYTES_MAX, KEY_PIECE_ELEMENTS_MAX } from "./redis-keys.ts";
 import type { RespCommand, RespLink } from "./resp-link.ts";
 
 /**
@@ -59,10 +59,10 @@ const types: Readonly<Record<string, PagedType>> = {
   },
 };
 
-export interface BegunKey {
+export interface KeyWithFirstPage {
   readonly key: Buffer;
   readonly type: string;
-  /** The reply to firstCommand(). */
+  /** The reply to firstPageCommand(). */
   readonly first: RespReply;
 }
 
@@ -70,7 +70,7 @@ export interface BegunKey {
  * Returns the command that reads a key's first page, or undefined if CronosDB does not support the
  * type.
  */
-export function firstCommand(key: Buffer, type: string): RespCommand | undefined {
+export function firstPageCommand(key: Buffer, type: string): RespCommand | undefined {
   return types[type]?.command(key, firstPage);
 }
 
@@ -80,16 +80,18 @@ export function firstCommand(key: Buffer, type: string): RespCommand | undefined
  */
 export async function* readElements(
   link: RespLink,
-  { key, type, first }: BegunKey,
+  { key, type, first }: KeyWithFirstPage,
   now: () => number,
 ): AsyncGenerator<readonly ValuePart[], void> {
   const { command, parse } = must(types[type]);
-  for (let page = firstPage, reply = unlessGone(link, first); reply !== null;) {
+  for (let page = firstPage, reply = nullIfDeleted(link, first); reply !== null;) {
     const { parts, next } = parse(reply, page);
     yield parts;
     if (next === undefined) break;
-    const fitting = Math.ceil((PIECE_BYTES * (parts.length || 1)) / bytesOfKey({ key, parts }));
-    page = { from: next, count: Math.min(fitting, PIECE_PARTS) };
+    const fitting = Math.ceil(
+      (KEY_PIECE_BYTES_MAX * (parts.length || 1)) / bytesOfKey({ key, parts }),
+    );
+    page = { from: next, count: Math.min(fitting, KEY_PIECE_ELEMENTS_MAX) };
     reply = await ask(link, command(key, page));
   }
   if (type === "stream") yield* readGroups(link, key, now);
@@ -120,10 +122,10 @@ async function* readGroups(
     });
     yield [{ kind: "group", name: keyFromBytes(name), lastId, entriesRead }, ...consumers];
     for (let from: string | undefined = "-"; from !== undefined;) {
-      const page = await list("XPENDING", key, name, from, "+", PIECE_PARTS);
+      const page = await list("XPENDING", key, name, from, "+", KEY_PIECE_ELEMENTS_MAX);
       const parts = page.map((each) => pendingOf(each, now()));
       yield parts;
-      from = idAfter(parts[PIECE_PARTS - 1]?.id);
+      from = idAfter(parts[KEY_PIECE_ELEMENTS_MAX - 1]?.id);
     }
   }
 }
@@ -145,13 +147,13 @@ function scanned(name: string, partsOf: (flat: readonly Buffer[]) => ValuePart[]
 }
 
 async function ask(link: RespLink, command: RespCommand): Promise<RespReply> {
-  return unlessGone(link, (await link.run([command]))[0] ?? null);
+  return nullIfDeleted(link, (await link.run([command]))[0] ?? null);
 }
 
 /**
  * Returns the reply, or null if the key or group no longer exists. Throws for other error replies.
  */
-function unlessGone(link: RespLink, reply: RespReply): RespReply {
+function nullIfDeleted(link: RespLink, reply: RespReply): RespReply {
   if (!(reply instanceof RespError)) return reply;
   if (/^(?:WRONGTYPE|NOGROUP|ERR no such key)/.test(reply.message)) return null;
   throw link.refusal(reply);

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { nanosecondsOf, readPoints } from "./read-points.ts";
-import { ServerLink } from "./server-link.ts";
+import { TransferHttpClient } from "./server-link.ts";
 
 test("nanosecondsOf() keeps every digit, also before 1970", () => {
   const cases = {
@@ -17,7 +17,9 @@ test("nanosecondsOf() keeps every digit, also before 1970", () => {
 
 test("readPoints() gives each value of a field with several types as it was written", async () => {
   const { server, post } = await influxServer();
-  const link = new ServerLink({ server: await server.listen({ host: "127.0.0.1", port: 0 }) });
+  const link = new TransferHttpClient({
+    server: await server.listen({ host: "127.0.0.1", port: 0 }),
+  });
   // A shard group begins at second 1600041600.
   const lines = [
     "m v=true -5",

@@ -6,11 +6,17 @@
  * field has several types, each query therefore reads at most one shard group.
  */
 import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
-import { escapedKey, quotedField, signedText } from "./line-protocol.ts";
-import { tablesIn } from "./query-chunk.ts";
-import { allFieldTypes, ask, firstKind, quotedName, valuesOf } from "./series-schema.ts";
-import type { FieldKind, MeasurementPlace, SeriesTable } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
+import { escapedKey, quotedField, stringWithSignedZero } from "./line-protocol.ts";
+import { parseQueryChunk } from "./query-chunk.ts";
+import {
+  allFieldTypes,
+  runInfluxQuery,
+  preferredFieldKind,
+  quotedName,
+  queryRows,
+} from "./series-schema.ts";
+import type { FieldKind, MeasurementRef, SeriesTable } from "./series-schema.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 import { seriesKey } from "../../models/series/lines/series-key.ts";
 
 const CHUNK_ROWS = 10_000;
@@ -20,19 +26,19 @@ const SPAN_POINTS_MIN = 500_000;
 /** The largest timestamp that InfluxQL supports. */
 const TIME_MAX = 2n ** 63n - 2n;
 
-export interface PointsPlace extends MeasurementPlace {
+export interface MeasurementInPolicy extends MeasurementRef {
   readonly policy: string;
 }
 
 /** Yields all points as batches of lines without line endings. */
 export async function* readPoints(
-  link: ServerLink,
-  place: PointsPlace,
+  link: TransferHttpClient,
+  place: MeasurementInPolicy,
 ): AsyncGenerator<string[], void, undefined> {
   const types = await allFieldTypes(link, place);
   // Nothing was written with this policy.
   if (types.size === 0) return;
-  if (!isMixed(types)) return yield* selected(link, { ...place, types }, "");
+  if (!isMixed(types)) return yield* selectLines(link, { ...place, types }, "");
   for await (const { lines } of readPointsByTime(link, place, undefined)) yield lines;
 }
 
@@ -50,8 +56,8 @@ export interface SpanOfPoints {
  * resumed. The ranges are resized to hold a few million points.
  */
 export async function* readPointsByTime(
-  link: ServerLink,
-  place: PointsPlace,
+  link: TransferHttpClient,
+  place: MeasurementInPolicy,
   since: bigint | undefined,
 ): AsyncGenerator<SpanOfPoints, void, undefined> {
   const types = await allFieldTypes(link, place);
@@ -64,7 +70,7 @@ export async function* readPointsByTime(
     const isLast = end > TIME_MAX;
     const where = ` WHERE time >= ${start}${isLast ? "" : ` AND time < ${end}`}`;
     let count = 0;
-    for await (const lines of selected(link, typed, where)) {
+    for await (const lines of selectLines(link, typed, where)) {
       count += lines.length;
       yield { lines, spanStart: start };
     }
@@ -82,8 +88,11 @@ function isMixed(types: Types): boolean {
  * Returns an interval whose multiples include all shard group boundaries. It is at most one day, so
  * it also fits whole-day groups created before the policy was altered.
  */
-async function groupStep(link: ServerLink, { database, policy }: PointsPlace): Promise<bigint> {
-  const policies = await valuesOf(link, `SHOW RETENTION POLICIES ON ${quotedName(database)}`);
+async function groupStep(
+  link: TransferHttpClient,
+  { database, policy }: MeasurementInPolicy,
+): Promise<bigint> {
+  const policies = await queryRows(link, `SHOW RETENTION POLICIES ON ${quotedName(database)}`);
   const duration = policies.find(([name]) => name === policy)?.[2] ?? "";
   const [, hours = 1, minutes = 0, seconds = 0] = /^(\d+)h(\d+)m(\d+)s$/.exec(duration) ?? [];
   let step = DAY_SECONDS;
@@ -97,7 +106,7 @@ function nextMultiple(time: bigint, step: bigint): bigint {
 }
 
 async function firstTime(
-  link: ServerLink,
+  link: TransferHttpClient,
   place: TypedPlace,
   since: bigint | undefined,
 ): Promise<bigint | undefined> {
@@ -107,13 +116,13 @@ async function firstTime(
     return kinds.length === 1 ? [] : kinds.map((kind) => `, ${quotedName(name)}::${kind}`);
   });
   const q = `SELECT *::field${casts.join("")} FROM ${sourceOf(place)}${where} LIMIT 1`;
-  const [table] = await ask(link, q, place.database);
+  const [table] = await runInfluxQuery(link, q, place.database);
   const time = table?.values?.[0]?.[0];
   return typeof time === "string" ? BigInt(nanosecondsOf(time)) : undefined;
 }
 
-async function* selected(
-  link: ServerLink,
+async function* selectLines(
+  link: TransferHttpClient,
   place: TypedPlace,
   where: string,
 ): AsyncGenerator<string[], void, undefined> {
@@ -123,12 +132,12 @@ async function* selected(
   const types = new Map<string, FieldKind>();
   const unclear = new Set<string>();
   for (const [name, kinds] of place.types) {
-    types.set(name, firstKind(kinds));
+    types.set(name, preferredFieldKind(kinds));
     const numbers = kinds.filter((kind) => kind !== "string" && kind !== "boolean");
     if (numbers.length > 1) unclear.add(name);
   }
   for await (const text of link.lines("/query", { query })) {
-    for (const table of tablesIn(text, link)) {
+    for (const table of parseQueryChunk(text, link)) {
       for (const name of unclear) {
         if (!hasNumbers(table, name)) continue;
         types.set(name, await numberKind(link, place, { name, where }));
@@ -149,27 +158,27 @@ function hasNumbers({ columns, values = [] }: SeriesTable, name: string): boolea
  * float cannot hold 2^53 + 1.
  */
 async function numberKind(
-  link: ServerLink,
+  link: TransferHttpClient,
   place: TypedPlace,
   { name, where }: { readonly name: string; readonly where: string },
 ): Promise<FieldKind> {
   const rest = `${quotedName(name)}::field * 0 + ${2n ** 53n + 1n} - ${2n ** 53n}`;
   const q = `SELECT ${rest} FROM ${sourceOf(place)}${where} LIMIT 1`;
-  const [table] = await ask(link, q, place.database);
+  const [table] = await runInfluxQuery(link, q, place.database);
   if (table?.values?.[0]?.[1] !== 1) return "float";
   if (place.types.get(name)?.includes("unsigned") !== true) return "integer";
   const below = `SELECT ${quotedName(name)}::field * 0 - 1 FROM ${sourceOf(place)}${where} LIMIT 1`;
-  const [wrapped] = await ask(link, below, place.database);
+  const [wrapped] = await runInfluxQuery(link, below, place.database);
   return wrapped?.values?.[0]?.[1] === -1 ? "integer" : "unsigned";
 }
 
-function sourceOf({ policy, measurement }: PointsPlace): string {
+function sourceOf({ policy, measurement }: MeasurementInPolicy): string {
   return `${quotedName(policy)}.${quotedName(measurement)}`;
 }
 
 type Types = ReadonlyMap<string, readonly FieldKind[]>;
 
-interface TypedPlace extends PointsPlace {
+interface TypedPlace extends MeasurementInPolicy {
   readonly types: Types;
 }
 
@@ -197,7 +206,7 @@ function fieldText(value: unknown, kind: FieldKind | undefined): string {
   if (typeof value === "string") return quotedField(value);
   if (kind === "unsigned" && typeof value !== "boolean") return `${String(value)}u`;
   if (kind === "integer" && typeof value !== "boolean") return `${String(value)}i`;
-  return signedText(value);
+  return stringWithSignedZero(value);
 }
 
 let hour = "";

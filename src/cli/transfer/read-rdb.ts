@@ -7,9 +7,9 @@ import { CronosError } from "../../base/errors.ts";
 import { invalidDumpError } from "../../models/keys/rdb/rdb-input.ts";
 import { redis8StreamTypes, readStream } from "../../models/keys/rdb/read-stream.ts";
 import { valueReaders } from "../../models/keys/rdb/read-value.ts";
-import { hasCommands, RdbBytes } from "./rdb-bytes.ts";
-import { EXPIRING_FIELDS, isWantedDatabase, shownKey } from "./redis-keys.ts";
-import type { DatabaseStart, OtherKey, RedisKey } from "./redis-keys.ts";
+import { appendOnlyFileError, RdbStreamReader } from "./rdb-bytes.ts";
+import { EXPIRING_HASH_DESCRIPTION, isWantedDatabase, keyForMessage } from "./redis-keys.ts";
+import type { DatabaseStart, UnsupportedKey, RedisKey } from "./redis-keys.ts";
 
 /** Codes from this value up are opcodes, not value types. */
 const OPCODE_MIN = 0xf0;
@@ -31,7 +31,7 @@ const opcodes = {
   end: 0xff,
 } as const;
 
-export interface RdbDatabase {
+export interface ReadRdbOptions {
   /** The number of the database to read, or undefined for all databases that CronosDB supports. */
   readonly wanted: number | undefined;
   /** Called for the keys of other databases; by default `count` is 1. */
@@ -42,11 +42,11 @@ export interface RdbDatabase {
 
 export async function* readRdb(
   parts: AsyncIterable<Buffer>,
-  { wanted, onOther, onLibrary }: RdbDatabase,
-): AsyncGenerator<RedisKey | OtherKey | DatabaseStart, void> {
-  const from = new RdbBytes(parts);
+  { wanted, onOther, onLibrary }: ReadRdbOptions,
+): AsyncGenerator<RedisKey | UnsupportedKey | DatabaseStart, void> {
+  const from = new RdbStreamReader(parts);
   const start = (await from.bytes(9)).toString("latin1");
-  if (/^(?:\*\d+\r\n|#TS:)/.test(start)) throw hasCommands();
+  if (/^(?:\*\d+\r\n|#TS:)/.test(start)) throw appendOnlyFileError();
   const isValkey = start.startsWith("VALKEY");
   if (!isValkey && !start.startsWith("REDIS")) {
     throw new CronosError(
@@ -70,14 +70,14 @@ export async function* readRdb(
     else if (code === opcodes.database) {
       database = await from.length();
       if (wanted === undefined && isWantedDatabase(database, wanted)) yield { database };
-    } else if (code >= OPCODE_MIN) await skipNote(from, code);
+    } else if (code >= OPCODE_MIN) await skipMetadata(from, code);
     else {
       const key = await from.text();
       const isWanted = isWantedDatabase(database, wanted);
       if (!isWanted) onOther(database);
       let isMore = false;
       for await (const read of readValue(from, code, isValkey)) {
-        if (read === undefined) throw unknown(`the key ${shownKey(key)} has the type ${code}`);
+        if (read === undefined) throw unknown(`the key ${keyForMessage(key)} has the type ${code}`);
         if (!isWanted) continue;
         if (typeof read === "string") yield { key, expiresAt, kind: read };
         else yield { key, expiresAt, parts: read, isMore };
@@ -88,7 +88,7 @@ export async function* readRdb(
   }
 }
 
-async function skipNote(from: RdbBytes, code: number): Promise<void> {
+async function skipMetadata(from: RdbStreamReader, code: number): Promise<void> {
   if (code === opcodes.library) await from.text();
   else if (code === opcodes.idle) await from.length();
   else if (code === opcodes.frequency) await from.byte();
@@ -109,7 +109,7 @@ function unknown(what: string): CronosError {
  * undefined for an unknown type.
  */
 async function* readValue(
-  from: RdbBytes,
+  from: RdbStreamReader,
   type: number,
   isValkey: boolean,
 ): AsyncGenerator<RedisKey["parts"] | string | undefined, void, undefined> {
@@ -125,7 +125,7 @@ async function* readValue(
  * Skips a value of an unsupported type. Returns its description, or undefined if the type is
  * unknown.
  */
-async function skipValue(from: RdbBytes, type: number): Promise<string | undefined> {
+async function skipValue(from: RdbStreamReader, type: number): Promise<string | undefined> {
   switch (type) {
     case 7:
       await skipModule(from);
@@ -136,11 +136,11 @@ async function skipValue(from: RdbBytes, type: number): Promise<string | undefin
         await from.length();
         await skipTexts(from, 2);
       }
-      return EXPIRING_FIELDS;
+      return EXPIRING_HASH_DESCRIPTION;
     case 25:
       await from.bytes(8);
       await from.text();
-      return EXPIRING_FIELDS;
+      return EXPIRING_HASH_DESCRIPTION;
     case 28:
       await skipArray(from);
       return "an array";
@@ -149,16 +149,16 @@ async function skipValue(from: RdbBytes, type: number): Promise<string | undefin
   }
 }
 
-async function skipValkeyValue(from: RdbBytes, type: number): Promise<string | undefined> {
+async function skipValkeyValue(from: RdbStreamReader, type: number): Promise<string | undefined> {
   if (type !== VALKEY_EXPIRING_HASH) return undefined;
   for (let count = await from.length(); count > 0; count--) {
     await skipTexts(from, 2);
     await from.bytes(8);
   }
-  return EXPIRING_FIELDS;
+  return EXPIRING_HASH_DESCRIPTION;
 }
 
-async function skipArray(from: RdbBytes): Promise<void> {
+async function skipArray(from: RdbStreamReader): Promise<void> {
   const count = await from.length();
   const hasCursor = (await from.length()) === 1;
   if (hasCursor) await from.length();
@@ -170,16 +170,16 @@ async function skipArray(from: RdbBytes): Promise<void> {
   }
 }
 
-async function skipTexts(from: RdbBytes, count: number): Promise<void> {
+async function skipTexts(from: RdbStreamReader, count: number): Promise<void> {
   for (let left = count; left > 0; left--) await from.text();
 }
 
-async function skipLengths(from: RdbBytes, count: number): Promise<void> {
+async function skipLengths(from: RdbStreamReader, count: number): Promise<void> {
   for (let left = count; left > 0; left--) await from.length();
 }
 
 /** Skips a module value, in which each item is preceded by its type code. */
-async function skipModule(from: RdbBytes): Promise<void> {
+async function skipModule(from: RdbStreamReader): Promise<void> {
   await from.length();
   for (;;) {
     const code = await from.length();

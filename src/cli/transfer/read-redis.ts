@@ -1,7 +1,12 @@
 /** Reads all keys of a running Redis server, a few hundred at a time. */
-import { firstCommand, readElements } from "./read-elements.ts";
-import type { BegunKey } from "./read-elements.ts";
-import { bytesOfKey, EXPIRING_FIELDS, PIECE_BYTES, PIECE_PARTS } from "./redis-keys.ts";
+import { firstPageCommand, readElements } from "./read-elements.ts";
+import type { KeyWithFirstPage } from "./read-elements.ts";
+import {
+  bytesOfKey,
+  EXPIRING_HASH_DESCRIPTION,
+  KEY_PIECE_BYTES_MAX,
+  KEY_PIECE_ELEMENTS_MAX,
+} from "./redis-keys.ts";
 import type { RedisKey, RedisKeys } from "./redis-keys.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
@@ -18,7 +23,7 @@ export interface KeysPage {
   readonly keys: RedisKeys;
 }
 
-export interface KeysScan {
+export interface KeyScanOptions {
   readonly now: () => number;
   /** The cursor to begin at. */
   readonly from?: string | undefined;
@@ -28,7 +33,7 @@ export interface KeysScan {
 
 export async function* readRedis(
   link: RespLink,
-  scan: KeysScan,
+  scan: KeyScanOptions,
 ): AsyncGenerator<KeysPage, void, undefined> {
   let cursor = scan.from ?? "0";
   do {
@@ -38,7 +43,7 @@ export async function* readRedis(
   } while (cursor !== "0");
 }
 
-async function* readPage(link: RespLink, keys: readonly Buffer[], scan: KeysScan): RedisKeys {
+async function* readPage(link: RespLink, keys: readonly Buffer[], scan: KeyScanOptions): RedisKeys {
   // STRLEN returns an error for other types, which counts as size 0.
   const sizes = await link.run(keys.map((key) => ["STRLEN", key]));
   let first = 0;
@@ -52,7 +57,7 @@ async function* readPage(link: RespLink, keys: readonly Buffer[], scan: KeysScan
   }
 }
 
-async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeysScan): RedisKeys {
+async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeyScanOptions): RedisKeys {
   const askedAt = scan.now();
   // Throw on error replies, so that a permission error is not mistaken for an unknown type.
   const facts = await allReplies(
@@ -67,7 +72,7 @@ async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeysScan
     link,
     keys.filter((_, at) => Number(facts[at * 2 + 1]) >= 0),
   );
-  const commands = keys.map((key, at) => firstCommand(key, types[at] ?? ""));
+  const commands = keys.map((key, at) => firstPageCommand(key, types[at] ?? ""));
   const values = await link.run(commands.map((command) => command ?? ["PING"]));
   const begun = keys.map((key, at) => ({ key, type: types[at] ?? "", first: values[at] ?? null }));
   const hashes = begun.filter(({ type }) => scan.hasExpiringFields === true && type === "hash");
@@ -78,7 +83,7 @@ async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeysScan
     // The key has expired or was deleted since the scan.
     if (type === "none" || left === -2) continue;
     const expiresAt = left >= 0 ? (times.get(key) ?? askedAt + left) : undefined;
-    if (expiring.has(key)) yield { key, kind: EXPIRING_FIELDS };
+    if (expiring.has(key)) yield { key, kind: EXPIRING_HASH_DESCRIPTION };
     else if (commands[at] !== undefined) yield* readKey(link, { ...each, expiresAt }, scan);
     else yield { key, kind: type === "array" ? "an array" : `of the type ${type}` };
   }
@@ -87,13 +92,16 @@ async function* readKeys(link: RespLink, keys: readonly Buffer[], scan: KeysScan
 /** Yields the pieces of a key. Small pages are merged, so that a small key is a single piece. */
 async function* readKey(
   link: RespLink,
-  begun: BegunKey & { readonly expiresAt?: number | undefined },
-  { now }: KeysScan,
+  begun: KeyWithFirstPage & { readonly expiresAt?: number | undefined },
+  { now }: KeyScanOptions,
 ): AsyncGenerator<RedisKey, void> {
   let piece: RedisKey = { key: begun.key, parts: [], expiresAt: begun.expiresAt, isMore: false };
   for await (const page of readElements(link, begun, now)) {
     const { length } = piece.parts;
-    if (length > 0 && (length + page.length > PIECE_PARTS || bytesOfKey(piece) >= PIECE_BYTES)) {
+    if (
+      length > 0 &&
+      (length + page.length > KEY_PIECE_ELEMENTS_MAX || bytesOfKey(piece) >= KEY_PIECE_BYTES_MAX)
+    ) {
       yield piece;
       piece = { ...piece, parts: page, isMore: true };
     } else piece = { ...piece, parts: piece.parts.concat(page) };
@@ -132,8 +140,8 @@ async function expiryTimes(link: RespLink, keys: readonly Buffer[]): Promise<Map
  */
 async function withExpiringFields(
   link: RespLink,
-  hashes: readonly BegunKey[],
-  scan: KeysScan,
+  hashes: readonly KeyWithFirstPage[],
+  scan: KeyScanOptions,
 ): Promise<ReadonlySet<Buffer>> {
   const found = new Set<Buffer>();
   let parts: RedisKey[] = [];

@@ -18,7 +18,7 @@ import { importBullmq } from "./import-bullmq.ts";
 import { importRedis } from "./import-redis.ts";
 import { readRdb } from "./read-rdb.ts";
 import { RespLink } from "./resp-link.ts";
-import { ServerLink } from "./server-link.ts";
+import { TransferHttpClient } from "./server-link.ts";
 
 async function redis(t: TestContext, flags: readonly string[] = []) {
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-redis-"));
@@ -108,7 +108,7 @@ test("keys and queues move to and from all primaries of a Redis Cluster", async 
   for (const topic of ["{a}", "{b}", "{c}"]) {
     const body = JSON.stringify({ events: [{ id: "job", payload: "{}" }] });
     const request = { headers: { "content-type": "application/json" }, body };
-    await new ServerLink({ server }).text(`/api/v1/topics/${topic}/events/batch`, request);
+    await new TransferHttpClient({ server }).text(`/api/v1/topics/${topic}/events/batch`, request);
   }
   assert.match(await summaryOf((tally) => exportBullmq(url, { server }, tally)), /^3 items wr/);
   const imported = await summaryOf((tally) => importBullmq(url, { server }, tally));

@@ -18,7 +18,7 @@ export interface RedisKey {
 }
 
 /** A key whose type CronosDB does not support. */
-export interface OtherKey {
+export interface UnsupportedKey {
   readonly key: Buffer;
   /** A description of the type, such as "an array". */
   readonly kind: string;
@@ -38,20 +38,20 @@ export function isWantedDatabase(database: number, wanted: number | undefined): 
   return wanted === undefined ? database < DATABASE_COUNT : database === wanted;
 }
 
-export const EXPIRING_FIELDS = "a hash with fields that expire";
+export const EXPIRING_HASH_DESCRIPTION = "a hash with fields that expire";
 
 /** Function libraries apply to the whole server, so copying keys must not replace them. */
 export const LIBRARIES_NOT_COPIED =
   "Function libraries were not copied: use FUNCTION DUMP and FUNCTION RESTORE";
 
-export type RedisKeys = AsyncIterable<RedisKey | OtherKey>;
+export type RedisKeys = AsyncIterable<RedisKey | UnsupportedKey>;
 
 /** The maximum number of elements per piece, equal to the lowest allowed --command-max-items. */
-export const PIECE_PARTS = 1000;
-export const PIECE_BYTES = 4 * 1024 * 1024;
+export const KEY_PIECE_ELEMENTS_MAX = 1000;
+export const KEY_PIECE_BYTES_MAX = 4 * 1024 * 1024;
 const SHOWN_MAX = 100;
 
-export function shownKey(key: Buffer): string {
+export function keyForMessage(key: Buffer): string {
   const text = key.toString("utf8", 0, SHOWN_MAX * 4 + 1);
   return text.length > SHOWN_MAX ? `${text.slice(0, SHOWN_MAX)}…` : text;
 }
@@ -61,16 +61,19 @@ export function bytesOfKey({ key, parts }: Pick<RedisKey, "key" | "parts">): num
 }
 
 /**
- * Splits a key into pieces of at most PIECE_PARTS elements and PIECE_BYTES. A larger element gets
- * its own piece.
+ * Splits a key into pieces of at most KEY_PIECE_ELEMENTS_MAX elements and KEY_PIECE_BYTES_MAX. A
+ * larger element gets its own piece.
  */
-export function* piecesOf(whole: RedisKey): Generator<RedisKey, void> {
+export function* splitKeyIntoPieces(whole: RedisKey): Generator<RedisKey, void> {
   const { parts, isMore = false } = whole;
   let first = 0;
   let bytes = 0;
   for (const [at, part] of parts.entries()) {
     const size = bytesOfPart(part);
-    if (at > first && (bytes + size > PIECE_BYTES || at - first === PIECE_PARTS)) {
+    if (
+      at > first &&
+      (bytes + size > KEY_PIECE_BYTES_MAX || at - first === KEY_PIECE_ELEMENTS_MAX)
+    ) {
       yield { ...whole, parts: parts.slice(first, at), isMore: isMore || first > 0 };
       first = at;
       bytes = 0;

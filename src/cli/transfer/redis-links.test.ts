@@ -1,13 +1,17 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { wholeServer } from "../../../test/support/whole-server.ts";
-import { databaseOf, openOwnResp, openRedis } from "./redis-links.ts";
+import { redisDatabaseNumber, openCronosRespClient, openRedis } from "./redis-links.ts";
 
-test("databaseOf() prefers the flag to the URL", () => {
-  const found = [databaseOf("dump.rdb"), databaseOf("redis://a/3"), databaseOf("redis://a/3", "4")];
+test("redisDatabaseNumber() prefers the flag to the URL", () => {
+  const found = [
+    redisDatabaseNumber("dump.rdb"),
+    redisDatabaseNumber("redis://a/3"),
+    redisDatabaseNumber("redis://a/3", "4"),
+  ];
   assert.deepEqual(found, [0, 3, 4]);
-  assert.throws(() => databaseOf("redis://a/x"), /Invalid database x: expected a number/);
-  assert.throws(() => databaseOf("a", "-1"), /Invalid --db -1: expected a number/);
+  assert.throws(() => redisDatabaseNumber("redis://a/x"), /Invalid database x: expected a number/);
+  assert.throws(() => redisDatabaseNumber("a", "-1"), /Invalid --db -1: expected a number/);
 });
 
 test("connections use the credentials from the URL or flags, and never print a password", async (t) => {
@@ -15,8 +19,11 @@ test("connections use the credentials from the URL or flags, and never print a p
   const server = http.replace("//", "//default:p%40ss@");
   const links = [
     await openRedis(`redis://:p%40ss@${resp}`),
-    await openOwnResp({ server, resp }, { createsNamespace: false }),
-    await openOwnResp({ resp, password: "p@ss", namespace: "new" }, { createsNamespace: true }),
+    await openCronosRespClient({ server, resp }, { createsNamespace: false }),
+    await openCronosRespClient(
+      { resp, password: "p@ss", namespace: "new" },
+      { createsNamespace: true },
+    ),
   ];
   for (const link of links) {
     assert.equal(await link.ask(["DBSIZE"]), 0);

@@ -5,13 +5,13 @@ import {
   databaseOfPath,
   DATABASE_COUNT,
 } from "../../models/namespaces/databases.ts";
-import { shownTarget, targetUrl } from "../http-target.ts";
+import { urlWithoutCredentials, parseServerUrl } from "../http-target.ts";
 import { RespLink } from "./resp-link.ts";
-import type { RespPlace } from "./resp-link.ts";
+import type { RespEndpoint } from "./resp-link.ts";
 import { serverLogin, serverUrl } from "./server-link.ts";
-import type { TransferGiven } from "./transfer-options.ts";
+import type { TransferFlags } from "./transfer-options.ts";
 
-export interface RedisGiven extends TransferGiven {
+export interface RedisTransferFlags extends TransferFlags {
   readonly resp?: string;
   readonly namespace?: string;
   readonly db?: string;
@@ -22,51 +22,54 @@ export function isRedisUrl(text: string): boolean {
 }
 
 /** Returns the database number from `--db`, or otherwise from the URL. The default is 0. */
-export function databaseOf(place: string, db?: string): number {
-  const text = db ?? (isRedisUrl(place) ? targetUrl(place).pathname.slice(1) : "");
+export function redisDatabaseNumber(place: string, db?: string): number {
+  const text = db ?? (isRedisUrl(place) ? parseServerUrl(place).pathname.slice(1) : "");
   if (/^\d{0,9}$/.test(text)) return Number(text);
   const what = db === undefined ? "database" : "--db";
   throw new CronosError("INVALID_ARGUMENT", `Invalid ${what} ${text}: expected a number`);
 }
 
 /**
- * Like databaseOf(), but returns undefined if no database is specified, in which case all are
- * copied.
+ * Like redisDatabaseNumber(), but returns undefined if no database is specified, in which case all
+ * are copied.
  */
-export function namedDatabase(place: string, given: RedisGiven): number | undefined {
-  const isInUrl = isRedisUrl(place) && targetUrl(place).pathname.length > 1;
+export function explicitDatabaseNumber(
+  place: string,
+  given: RedisTransferFlags,
+): number | undefined {
+  const isInUrl = isRedisUrl(place) && parseServerUrl(place).pathname.length > 1;
   const isNamed = isInUrl || given.db !== undefined || databaseOfPath(given.namespace ?? "") > 0;
-  return isNamed ? databaseOf(place, given.db) : undefined;
+  return isNamed ? redisDatabaseNumber(place, given.db) : undefined;
 }
 
 /** A note for users who expect `--db` to select the database on both sides. */
-export function renumbered(from: number, to: number): string {
+export function renumberedDatabaseNote(from: number, to: number): string {
   const other = `--namespace global..db${Math.min(Math.max(from, to), DATABASE_COUNT - 1)}`;
   return `Database ${from} goes into database ${to}; ${other} selects another one in CronosDB`;
 }
 
 export async function openRedis(url: string, db?: string): Promise<RespLink> {
   if (!isRedisUrl(url)) {
-    const text = `Invalid url ${shownTarget(url)}: expected redis://host:6379`;
+    const text = `Invalid url ${urlWithoutCredentials(url)}: expected redis://host:6379`;
     throw new CronosError("INVALID_ARGUMENT", text);
   }
-  const database = databaseOf(url, db);
-  const link = await RespLink.open(placeOf(targetUrl(url), 6379));
+  const database = redisDatabaseNumber(url, db);
+  const link = await RespLink.open(respEndpointOf(parseServerUrl(url), 6379));
   if (database > 0) await link.askOrClose(["SELECT", database]);
   return link;
 }
 
 /** Connects to CronosDB over RESP, by default on the host of its HTTP interface. */
-export async function openOwnResp(
-  given: RedisGiven,
+export async function openCronosRespClient(
+  given: RedisTransferFlags,
   { createsNamespace }: { readonly createsNamespace: boolean },
 ): Promise<RespLink> {
-  const http = targetUrl(serverUrl(given));
-  const url = targetUrl(given.resp ?? `${http.protocol}//${http.hostname}:5484`);
+  const http = parseServerUrl(serverUrl(given));
+  const url = parseServerUrl(given.resp ?? `${http.protocol}//${http.hostname}:5484`);
   const { user, password } = serverLogin(given) ?? {};
   const { namespace } = given;
   const isTls = http.protocol === "https:";
-  const link = await RespLink.open({ ...placeOf(url, 5484), isTls, user, password });
+  const link = await RespLink.open({ ...respEndpointOf(url, 5484), isTls, user, password });
   if (namespace === undefined) return link;
   // Ignore errors, because the namespace may already exist. NAMESPACE USE reports any other
   // problem.
@@ -75,7 +78,7 @@ export async function openOwnResp(
   return link;
 }
 
-export function placeOf(url: URL, port: number): RespPlace {
+export function respEndpointOf(url: URL, port: number): RespEndpoint {
   const [user, password] = [url.username, url.password].map(decodeURIComponent);
   return {
     host: url.hostname.replace(/^\[(.*)\]$/, "$1"),

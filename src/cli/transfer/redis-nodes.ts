@@ -2,8 +2,8 @@
 import { must } from "../../base/assert.ts";
 import { keySlot, SLOT_COUNT } from "../../base/crc16.ts";
 import { CronosError } from "../../base/errors.ts";
-import { targetUrl } from "../http-target.ts";
-import { openRedis, placeOf } from "./redis-links.ts";
+import { parseServerUrl } from "../http-target.ts";
+import { openRedis, respEndpointOf } from "./redis-links.ts";
 import { RespError } from "../reply-reader.ts";
 import { RespLink } from "./resp-link.ts";
 import type { RespReply } from "../reply-reader.ts";
@@ -86,7 +86,7 @@ export class RedisNodes {
       throw new CronosError("UNAVAILABLE", text);
     }
     this.layout = JSON.stringify(ranges);
-    const seed = placeOf(targetUrl(url), 6379);
+    const seed = respEndpointOf(parseServerUrl(url), 6379);
     const links = new Map<string, RespLink>();
     for (const { from, to, host, port } of ranges) {
       let link = links.get(`${host}:${port}`);

@@ -4,7 +4,7 @@
  */
 import { createReadStream } from "node:fs";
 import { stat } from "node:fs/promises";
-import { sourceBytes, unpacked } from "./source-bytes.ts";
+import { sourceBytes, gunzipIfNeeded } from "./source-bytes.ts";
 import { TemporaryFile } from "./temporary-file.ts";
 
 const PART_BYTES = 256 * 1024;
@@ -27,7 +27,7 @@ export async function repeatableInput(
   const { size } = found;
   async function* read(): AsyncGenerator<Buffer, void, undefined> {
     const source = createReadStream(file, { highWaterMark: PART_BYTES, end: size - 1 });
-    for await (const part of unpacked(source, file)) {
+    for await (const part of gunzipIfNeeded(source, file)) {
       onRead(source.bytesRead / size);
       yield part;
     }

@@ -4,14 +4,19 @@ import { connect, isIP } from "node:net";
 import type { Socket } from "node:net";
 import { setTimeout as sleep } from "node:timers/promises";
 import { CronosError } from "../../base/errors.ts";
-import { CONNECT_MS_MAX, KEEP_ALIVE_MS, NoConnection, reasonOf } from "../no-connection.ts";
+import {
+  CONNECT_MS_MAX,
+  KEEP_ALIVE_MS,
+  ConnectionError,
+  describeConnectionError,
+} from "../no-connection.ts";
 import { ReplyReader, RespError } from "../reply-reader.ts";
 import type { RespReply } from "../reply-reader.ts";
-import { rateWaitMs } from "./rate-wait.ts";
+import { rateLimitWaitMs } from "./rate-wait.ts";
 
 export type RespCommand = readonly (string | Buffer | number)[];
 
-export interface RespPlace {
+export interface RespEndpoint {
   readonly host: string;
   readonly port: number;
   readonly isTls?: boolean;
@@ -27,7 +32,7 @@ interface LinkOptions {
 
 export class RespLink {
   readonly #socket: Socket;
-  readonly #shown: string;
+  readonly #displayAddress: string;
   readonly #reader: ReplyReader;
   /**
    * The replies that have not been consumed yet. The socket is paused while there are more than
@@ -40,17 +45,17 @@ export class RespLink {
 
   private constructor(socket: Socket, shown: string, isRaw: boolean) {
     this.#socket = socket;
-    this.#shown = shown;
+    this.#displayAddress = shown;
     this.#reader = new ReplyReader({ isRaw });
     socket.setNoDelay(true).setKeepAlive(true, KEEP_ALIVE_MS);
     socket.on("data", (part: Buffer) => this.#receive(part));
-    socket.on("error", (error) => this.close(reasonOf(error)));
+    socket.on("error", (error) => this.close(describeConnectionError(error)));
     socket.on("close", () => this.close());
   }
 
-  /** Connects and logs in. Throws NoConnection or the signal's abort reason. */
+  /** Connects and logs in. Throws ConnectionError or the signal's abort reason. */
   static async open(
-    { host, port, isTls, user, password }: RespPlace,
+    { host, port, isTls, user, password }: RespEndpoint,
     { isRaw = false, signal }: LinkOptions = {},
   ): Promise<RespLink> {
     const tls = isTls === true ? await import("node:tls") : undefined;
@@ -64,7 +69,10 @@ export class RespLink {
     } catch (error) {
       link.close();
       signal?.throwIfAborted();
-      throw new NoConnection(`No Redis protocol at ${host}:${port}: ${reasonOf(error)}`, error);
+      throw new ConnectionError(
+        `No Redis protocol at ${host}:${port}: ${describeConnectionError(error)}`,
+        error,
+      );
     } finally {
       clearTimeout(timer);
     }
@@ -97,7 +105,7 @@ export class RespLink {
   }
 
   refusal({ message }: RespError): CronosError {
-    return new CronosError("INVALID_ARGUMENT", `${this.#shown} answers ${message}`);
+    return new CronosError("INVALID_ARGUMENT", `${this.#displayAddress} answers ${message}`);
   }
 
   /**
@@ -107,7 +115,7 @@ export class RespLink {
    */
   async run(commands: readonly RespCommand[]): Promise<readonly RespReply[]> {
     const waitOf = (reply: RespReply | undefined): number | undefined => {
-      return reply instanceof RespError ? rateWaitMs(reply.message) : undefined;
+      return reply instanceof RespError ? rateLimitWaitMs(reply.message) : undefined;
     };
     let done: readonly RespReply[] = [];
     for (;;) {
@@ -127,13 +135,15 @@ export class RespLink {
   }
 
   /**
-   * Returns the next `count` replies or push messages. Calls must not overlap. Throws NoConnection
-   * if the connection is lost.
+   * Returns the next `count` replies or push messages. Calls must not overlap. Throws
+   * ConnectionError if the connection is lost.
    */
   async take(count: number): Promise<RespReply[]> {
     while (this.#arrived.length < count) {
       if (this.#lost !== undefined) {
-        throw new NoConnection(`The connection to ${this.#shown} is lost: ${this.#lost}`);
+        throw new ConnectionError(
+          `The connection to ${this.#displayAddress} is lost: ${this.#lost}`,
+        );
       }
       this.#expected = count;
       this.#socket.resume();
@@ -153,7 +163,7 @@ export class RespLink {
     try {
       for (const reply of this.#reader.add(part)) this.#arrived.push(reply);
     } catch (error) {
-      this.close(reasonOf(error));
+      this.close(describeConnectionError(error));
     }
     if (this.#arrived.length > this.#expected) this.#socket.pause();
     if (this.#arrived.length >= this.#expected) this.#wake();

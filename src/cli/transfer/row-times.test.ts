@@ -1,13 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseExtendedDocument } from "../../bson/extended-json.ts";
-import { timeColumns, timeOfRow } from "./row-times.ts";
+import { detectTimeColumns, timeOfRow } from "./row-times.ts";
 
 const rowOf = (row: object) => parseExtendedDocument(JSON.stringify(row));
 
 /** Returns the time of the last row, using all rows except `later` as the sample. */
 function timeOf(rows: readonly object[], later = rows.at(-1) ?? {}): string {
-  const columns = timeColumns(rows.map(rowOf), undefined, { others: new Set() });
+  const columns = detectTimeColumns(rows.map(rowOf), undefined, { others: new Set() });
   return new Date(Number(timeOfRow(rowOf(later), columns) / 1_000_000n)).toISOString();
 }
 
@@ -41,8 +41,10 @@ test("timeOfRow() rejects a row whose format differs from the first rows", () =>
   assert.throws(() => timeOf(rows, { date: "2024-01-31 08:00", time: "9:00" }), /expected a day/);
 });
 
-test("timeColumns() warns about numbers that are unlikely to be Unix times", () => {
-  const { doubt = "" } = timeColumns([rowOf({ date: 202401 })], undefined, { others: new Set() });
+test("detectTimeColumns() warns about numbers that are unlikely to be Unix times", () => {
+  const { doubt = "" } = detectTimeColumns([rowOf({ date: 202401 })], undefined, {
+    others: new Set(),
+  });
   assert.match(doubt, /^date has small numbers/);
 });
 
@@ -50,7 +52,7 @@ test("timeOfRow() counts YYYYMMDD conversions, unless the column is declared as 
   const row = rowOf({ ts: 2024013110 });
   const counts = new Array<string>();
   for (const isInteger of [() => false, () => true]) {
-    const columns = timeColumns([row], undefined, { others: new Set(), isInteger });
+    const columns = detectTimeColumns([row], undefined, { others: new Set(), isInteger });
     timeOfRow(row, columns, (_, conversion) => void counts.push(conversion));
   }
   assert.deepEqual(counts, ["digits", "noZone", "seconds"]);

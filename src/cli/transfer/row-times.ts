@@ -9,11 +9,17 @@ import { printDecimal } from "../../bson/decimal-text.ts";
 import { printExtendedValue } from "../../bson/extended-json.ts";
 import { BsonDate, Decimal128, Double } from "../../bson/types.ts";
 import type { BsonDocument, BsonValue } from "../../bson/types.ts";
-import { dateInDigits, ExactDate, inZone, readDate, timeOfDayIn } from "./cell-dates.ts";
-import type { CellDate, DateForm, Instant } from "./cell-dates.ts";
-import { uncounted } from "./conversions.ts";
+import {
+  parseCompactDate,
+  NanosecondDate,
+  wallTimeToInstant,
+  readDate,
+  parseTimeOfDay,
+} from "./cell-dates.ts";
+import type { CellDate, DateParseOptions, Instant } from "./cell-dates.ts";
+import { ignoreConversion } from "./conversions.ts";
 import type { CountConversion } from "./conversions.ts";
-import { isDayNumber } from "./csv-columns.ts";
+import { isSpreadsheetDayNumber } from "./csv-columns.ts";
 
 const TIME_MAX = 2n ** 63n - 2n;
 /** Unix times below this many seconds are from 1973 or earlier, which is suspicious. */
@@ -38,12 +44,12 @@ export interface TimeColumns {
   /** True if numbers are dates such as 20240131 instead of Unix times. */
   readonly hasDigits: boolean;
   /** The options for parsing times that are strings. */
-  readonly form?: DateForm;
+  readonly form?: DateParseOptions;
   /** A warning for the user if the times may be misread. */
   readonly doubt: string | undefined;
 }
 
-interface KnownColumns extends DateForm {
+interface KnownColumns extends DateParseOptions {
   /** Columns that are tags or fields. */
   readonly others: ReadonlySet<string>;
   /**
@@ -53,7 +59,7 @@ interface KnownColumns extends DateForm {
 }
 
 /** Chooses the time columns from sample rows. `given` is the column that the user named, if any. */
-export function timeColumns(
+export function detectTimeColumns(
   sample: readonly BsonDocument[],
   given: string | undefined,
   { others, zone, isInteger }: KnownColumns,
@@ -104,7 +110,7 @@ function isTime(value: BsonValue): boolean {
  */
 function isSmall(value: BsonValue): boolean {
   const number = Number(numberText(value));
-  return Math.abs(number) < SECONDS_USUAL_MIN && !isDayNumber(number);
+  return Math.abs(number) < SECONDS_USUAL_MIN && !isSpreadsheetDayNumber(number);
 }
 
 function timeColumn(names: readonly string[], [first]: readonly BsonDocument[]): string {
@@ -121,52 +127,64 @@ function timeColumn(names: readonly string[], [first]: readonly BsonDocument[]):
 /**
  * Returns the row's time in Unix nanoseconds. Throws INVALID_ARGUMENT if it is missing or invalid.
  */
-export function timeOfRow(row: BsonDocument, columns: TimeColumns, count = uncounted): bigint {
+export function timeOfRow(
+  row: BsonDocument,
+  columns: TimeColumns,
+  count = ignoreConversion,
+): bigint {
   const { time, clock, hasDigits, form = {} } = columns;
   const value = row.get(time);
   if (value === undefined || value === null) throw refusal(`it has no ${time}`);
   let date = dateOf(value, hasDigits, form);
   if (date === undefined && hasDigits) {
-    throw refusal(`${time} is ${shown(value)}: expected a date such as 20240131`);
+    throw refusal(`${time} is ${valueForMessage(value)}: expected a date such as 20240131`);
   }
-  if (hasDigits && digitsDate(value) !== undefined) count(time, "digits", shown(value));
+  if (hasDigits && digitsDate(value) !== undefined) count(time, "digits", valueForMessage(value));
   if (clock !== undefined) {
     if (date === undefined || !startsDay(date, form)) {
-      throw refusal(`${time} is ${shown(value)}: expected a day, because ${clock} has the time`);
+      throw refusal(
+        `${time} is ${valueForMessage(value)}: expected a day, because ${clock} has the time`,
+      );
     }
     date = withClock(date, { row, clock, form });
   }
-  for (const conversion of date?.conversions ?? []) count(time, conversion, shown(value));
+  for (const conversion of date?.conversions ?? []) count(time, conversion, valueForMessage(value));
   const result = date === undefined ? unixTime(time, value, count) : nanoseconds(date);
   if (result >= -TIME_MAX && result <= TIME_MAX) return result;
-  throw refusal(`${time} is ${shown(value)}: expected a time from 1678 to 2261`);
+  throw refusal(`${time} is ${valueForMessage(value)}: expected a time from 1678 to 2261`);
 }
 
 function withClock(
   day: CellDate,
-  { row, clock, form }: { row: BsonDocument; clock: string; form: DateForm },
+  { row, clock, form }: { row: BsonDocument; clock: string; form: DateParseOptions },
 ): CellDate {
   const ofDay = clockOf(row.get(clock) ?? null);
   if (ofDay === undefined) {
-    throw refusal(`${clock} is ${shown(row.get(clock) ?? "empty")}: expected a time such as 10:30`);
+    throw refusal(
+      `${clock} is ${valueForMessage(row.get(clock) ?? "empty")}: expected a time such as 10:30`,
+    );
   }
   // The zone's offset may change during the day.
   const wall = { ...ofDay, ms: midnightOf(day, form) + ofDay.ms };
-  const date = form.zone === undefined || ofDay.hasZone ? wall : inZone(wall, form.zone);
+  const date = form.zone === undefined || ofDay.hasZone ? wall : wallTimeToInstant(wall, form.zone);
   return { ...date, conversions: [...day.conversions, ...date.conversions] };
 }
 
-function dateOf(value: BsonValue, hasDigits: boolean, form: DateForm): CellDate | undefined {
+function dateOf(
+  value: BsonValue,
+  hasDigits: boolean,
+  form: DateParseOptions,
+): CellDate | undefined {
   if (value instanceof BsonDate) {
-    const ns = value instanceof ExactDate ? value.ns : 0;
+    const ns = value instanceof NanosecondDate ? value.ns : 0;
     return { ms: value.ms, ns, conversions: [], hasZone: true };
   }
   const written = typeof value === "string" ? readDate(value.trim(), form) : undefined;
   if (written !== "order") return written ?? (hasDigits ? digitsDate(value, form) : undefined);
-  throw refusal(`${shown(value)} can be read in two ways: say --dates dmy or mdy`);
+  throw refusal(`${valueForMessage(value)} can be read in two ways: say --dates dmy or mdy`);
 }
 
-function isDay(value: BsonValue, hasDigits: boolean, { zone }: DateForm): boolean {
+function isDay(value: BsonValue, hasDigits: boolean, { zone }: DateParseOptions): boolean {
   if (typeof value === "string" && readDate(value.trim()) === "order") return !value.includes(":");
   const date = dateOf(value, hasDigits, { zone });
   return date !== undefined && startsDay(date, { zone });
@@ -176,32 +194,33 @@ function isDay(value: BsonValue, hasDigits: boolean, { zone }: DateForm): boolea
  * Returns true if `date` is the first instant of its day. In some zones that is 01:00 when daylight
  * saving time starts.
  */
-function startsDay(date: Instant, form: DateForm): boolean {
+function startsDay(date: Instant, form: DateParseOptions): boolean {
   return localTimeToInstant(form.zone ?? utc, midnightOf(date, form)) === date.ms;
 }
 
 /** The local time at which the day of an instant begins. */
-function midnightOf({ ms }: Instant, { zone = utc }: DateForm): number {
+function midnightOf({ ms }: Instant, { zone = utc }: DateParseOptions): number {
   return localTimeToEpochDays(ms + zone.offsetAt(ms)) * DAY_MS;
 }
 
-function digitsDate(value: BsonValue, { zone }: DateForm = {}): CellDate | undefined {
-  const hasDigits = isWhole(value) || typeof value === "string";
-  return hasDigits ? dateInDigits(String(value), zone) : undefined;
+function digitsDate(value: BsonValue, { zone }: DateParseOptions = {}): CellDate | undefined {
+  const hasDigits = isIntegerValue(value) || typeof value === "string";
+  return hasDigits ? parseCompactDate(String(value), zone) : undefined;
 }
 
 function clockOf(value: BsonValue): CellDate | undefined {
-  return typeof value === "string" ? timeOfDayIn(value.trim()) : undefined;
+  return typeof value === "string" ? parseTimeOfDay(value.trim()) : undefined;
 }
 
 /** Converts a Unix time to nanoseconds, inferring its unit from its magnitude. */
 function unixTime(name: string, given: BsonValue, count: CountConversion): bigint {
   const text = numberText(given);
-  if (isDayNumber(Number(text))) {
+  if (isSpreadsheetDayNumber(Number(text))) {
     const how = `if that is the day of a spreadsheet, say --types '${name}=date'`;
-    throw refusal(`${name} is ${shown(given)}, which is no time: ${how}`);
+    throw refusal(`${name} is ${valueForMessage(given)}, which is no time: ${how}`);
   }
-  if (text === undefined) throw refusal(`${name} is ${shown(given)}: expected a date or Unix time`);
+  if (text === undefined)
+    throw refusal(`${name} is ${valueForMessage(given)}: expected a date or Unix time`);
   const [whole = "", fraction = ""] = text.split(".");
   const size = Math.abs(Number(whole));
   const [, factor = 1n, unit = "nanoseconds"] = units.find(([max]) => size < max) ?? [];
@@ -225,7 +244,7 @@ function numberText(value: BsonValue): string | undefined {
   return /^-?\d{1,19}(?:\.\d{1,30})?$/.test(pointed) ? pointed : undefined;
 }
 
-export function isWhole(value: BsonValue): boolean {
+export function isIntegerValue(value: BsonValue): boolean {
   return typeof value === "bigint" || Number.isSafeInteger(value);
 }
 
@@ -233,7 +252,7 @@ function nanoseconds({ ms, ns }: Instant): bigint {
   return BigInt(ms) * 1_000_000n + BigInt(ns);
 }
 
-function shown(value: BsonValue): string {
+function valueForMessage(value: BsonValue): string {
   const isPlain = typeof value === "string" || typeof value === "bigint";
   return isPlain ? String(value) : printExtendedValue(value);
 }

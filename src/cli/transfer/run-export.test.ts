@@ -9,9 +9,9 @@ import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { wholeServer } from "../../../test/support/whole-server.ts";
 import { importInflux } from "./import-influx.ts";
 import { runExport } from "./run-export.ts";
-import type { ExportGiven } from "./run-export.ts";
-import { ask } from "./series-schema.ts";
-import { ServerLink } from "./server-link.ts";
+import type { ExportFlags } from "./run-export.ts";
+import { runInfluxQuery } from "./series-schema.ts";
+import { TransferHttpClient } from "./server-link.ts";
 
 const definitions = `CREATE DATABASE d;
   CREATE RETENTION POLICY weeks ON d DURATION 520w REPLICATION 1 SHARD DURATION 2w;
@@ -26,34 +26,34 @@ test("runExport() copies into a real InfluxDB, and an import brings all of it ba
   if (requireServer(t, "influxd") === undefined) return;
   const { http: server } = await wholeServer(t);
   const { http: other } = await wholeServer(t);
-  const source = new ServerLink({ server });
-  const target = new ServerLink({ server: other });
-  await ask(source, definitions);
+  const source = new TransferHttpClient({ server });
+  const target = new TransferHttpClient({ server: other });
+  await runInfluxQuery(source, definitions);
   await source.text("/write", { query: { db: "d" }, body: lines });
   await withEngine("influxdb", async ({ url }) => {
     const sent = await summaryOf((tally) => runExport(url, { server, format: "influx" }, tally));
     assert.equal(sent, "Continuous query q of d\n3 items written\n");
     const user = "CREATE USER ann WITH PASSWORD 'x'; GRANT ALL ON d TO ann";
-    await ask(new ServerLink({ server: url }), user);
+    await runInfluxQuery(new TransferHttpClient({ server: url }), user);
     await summaryOf((tally) => importInflux(url, { server: other, db: "d" }, tally));
   });
   for (const q of [...questions, "SHOW CONTINUOUS QUERIES"]) {
     const query = { db: "d", q };
     assert.equal(await target.text("/query", { query }), await source.text("/query", { query }));
   }
-  const [grants] = await ask(target, "SHOW GRANTS FOR ann");
+  const [grants] = await runInfluxQuery(target, "SHOW GRANTS FOR ann");
   assert.deepEqual(grants?.values, [["d", "ALL PRIVILEGES"]]);
 });
 
 test("runExport() changes nothing, and keeps the file when the bucket is not there", async (t) => {
   const { http: server } = await wholeServer(t);
-  const link = new ServerLink({ server });
-  await ask(link, "CREATE DATABASE d");
+  const link = new TransferHttpClient({ server });
+  await runInfluxQuery(link, "CREATE DATABASE d");
   const folder = await mkdtemp(join(tmpdir(), "cronosdb-export-"));
   t.after(() => rm(folder, { recursive: true }));
   const file = join(folder, "x.csv");
   await writeFile(file, "good");
-  const refused = async (given: Partial<ExportGiven>, message: RegExp): Promise<void> => {
+  const refused = async (given: Partial<ExportFlags>, message: RegExp): Promise<void> => {
     const all = { server, format: "csv", ...given } as const;
     const exporting = summaryOf((tally) => runExport(file, all, tally));
     await assert.rejects(exporting, { code: "INVALID_ARGUMENT", message });
@@ -64,5 +64,5 @@ test("runExport() changes nothing, and keeps the file when the bucket is not the
   await refused({ db: "d", query: "SELEKT" }, /--query: error parsing query: found SELEKT/);
   for (const format of ["csv", "ndjson"] as const) await refused({ format, bucket: "qq" }, /qq/);
   assert.equal(await readFile(file, "utf8"), "good");
-  assert.deepEqual((await ask(link, "SHOW DATABASES"))[0]?.values, [["d"]]);
+  assert.deepEqual((await runInfluxQuery(link, "SHOW DATABASES"))[0]?.values, [["d"]]);
 });

@@ -4,16 +4,16 @@
  */
 import { CronosError } from "../../base/errors.ts";
 import { copyInflux } from "./copy-influx.ts";
-import { exportLines, exportTable } from "./export-documents.ts";
+import { exportDocumentsAsNdjson, exportDocumentsAsCsv } from "./export-documents.ts";
 import { exportPoints, exportQuery } from "./export-series.ts";
 import { withOutput } from "./output.ts";
-import { ServerLink } from "./server-link.ts";
-import type { ServerPlace } from "./server-link.ts";
-import { reportSetTypes } from "./set-type-losses.ts";
+import { TransferHttpClient } from "./server-link.ts";
+import type { ServerConnectionOptions } from "./server-link.ts";
+import { reportSetTypeLosses } from "./set-type-losses.ts";
 import { subscriptionsOf } from "./subscriptions.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
-export interface ExportGiven extends ServerPlace {
+export interface ExportFlags extends ServerConnectionOptions {
   readonly format: "csv" | "ndjson" | "influx";
   readonly bucket?: string;
   readonly namespace?: string;
@@ -26,18 +26,18 @@ export interface ExportGiven extends ServerPlace {
 
 export async function runExport(
   file: string,
-  given: ExportGiven,
+  given: ExportFlags,
   tally: TransferTally,
 ): Promise<void> {
   const { format, bucket, namespace, filter, query, db: database } = given;
-  const link = new ServerLink(given);
+  const link = new TransferHttpClient(given);
   for (const place of format === "influx" ? await subscriptionsOf(link, database, tally) : []) {
     tally.note(`Left out: ${place}`);
   }
   if (format === "influx" && /^https?:\/\//.test(file)) {
-    const to = new ServerLink({ server: file });
+    const to = new TransferHttpClient({ server: file });
     await copyInflux({ from: link, to, database, isDryRun: false }, tally);
-    return reportSetTypes(link, database, tally);
+    return reportSetTypeLosses(link, database, tally);
   }
   await withOutput(file, async (write) => {
     if (format === "influx") return exportPoints({ link, database }, write, tally);
@@ -50,6 +50,10 @@ export async function runExport(
       return exportQuery({ link, database, query, format, isPlain }, write, tally);
     }
     const source = { link, isPlain, place: { bucket: bucket ?? "", namespace, filter } };
-    return (format === "csv" ? exportTable : exportLines)(source, write, tally);
+    return (format === "csv" ? exportDocumentsAsCsv : exportDocumentsAsNdjson)(
+      source,
+      write,
+      tally,
+    );
   });
 }

@@ -7,7 +7,7 @@ export const runImport: typeof import("./run-transfer.ts").runImport = async (..
   return (await import("./run-transfer.ts")).runImport(...all);
 };
 
-export async function runTask(
+export async function runTransferLazily(
   what: string,
   task: (tally: TransferTally) => Promise<void>,
 ): Promise<void> {

@@ -6,7 +6,7 @@ import { exitCodes } from "../../server/exit-codes.ts";
 import { exitOnSignal } from "../exit-on-signal.ts";
 import { checkpointDirectory, CheckpointFile } from "./checkpoint-file.ts";
 import type { CheckpointParts, ImportRun } from "./checkpoint-file.ts";
-import type { TransferGiven } from "./transfer-options.ts";
+import type { TransferFlags } from "./transfer-options.ts";
 import { terminalProgress, TransferTally } from "./transfer-tally.ts";
 import { noteUncheckedLimits } from "./unchecked-limits.ts";
 import type { QuotaScope } from "./unchecked-limits.ts";
@@ -19,12 +19,12 @@ type Run = (tally: TransferTally) => Promise<void>;
 interface Transfer {
   /** The plural noun for the transferred items, such as "documents" or "points". */
   readonly what: string;
-  readonly given: TransferGiven;
+  readonly given: TransferFlags;
   /** The target whose quotas a dry run lists. */
   readonly scope?: QuotaScope | undefined;
 }
 
-type Tell = (text: string) => void;
+type Print = (text: string) => void;
 
 function toStandardError(text: string): void {
   process.stderr.write(text);
@@ -33,7 +33,7 @@ function toStandardError(text: string): void {
 export function runTransfer(
   { what, given, scope }: Transfer,
   run: Run,
-  tell: Tell = toStandardError,
+  tell: Print = toStandardError,
 ): Promise<number> {
   const isDryRun = given.dryRun === true;
   const whole: Run = async (tally) => {
@@ -47,7 +47,7 @@ export function runTransfer(
 export async function runImport(
   about: ImportRun & Transfer,
   run: Run,
-  parts: CheckpointParts & { readonly tell: Tell } = ownParts(),
+  parts: CheckpointParts & { readonly tell: Print } = defaultParts(),
 ): Promise<number> {
   const { what, source, given } = about;
   const { tell } = parts;
@@ -72,7 +72,7 @@ export async function runImport(
   return exitOnSignal(saveProgress, () => runAndReport(tally, run, { tell, checkpoint }));
 }
 
-function ownParts() {
+function defaultParts() {
   return { directory: checkpointDirectory(), now: () => performance.now(), tell: toStandardError };
 }
 
@@ -82,8 +82,8 @@ function isPipe(source: string): boolean {
   return found !== undefined && !found.isFile() && !found.isDirectory();
 }
 
-interface Telling {
-  readonly tell: Tell;
+interface ReportOptions {
+  readonly tell: Print;
   readonly isDryRun?: boolean | undefined;
   readonly checkpoint?: CheckpointFile;
 }
@@ -91,7 +91,7 @@ interface Telling {
 async function runAndReport(
   tally: TransferTally,
   run: Run,
-  { tell, isDryRun = false, checkpoint }: Telling,
+  { tell, isDryRun = false, checkpoint }: ReportOptions,
 ): Promise<number> {
   let status: number = exitCodes.ok;
   let fault = "";

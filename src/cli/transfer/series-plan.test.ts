@@ -1,17 +1,22 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { ndjsonSource } from "./ndjson-source.ts";
-import { layoutOf } from "./series-plan.ts";
-import { ServerLink } from "./server-link.ts";
+import { inferPointLayout } from "./series-plan.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import { TransferTally } from "./transfer-tally.ts";
 
-test("layoutOf() chooses the types from all rows", async () => {
+test("inferPointLayout() chooses the types from all rows", async () => {
   const source = ndjsonSource(async function* () {
     yield `${'{"time":1700000000,"v":1}\n'.repeat(2000)}{"time":1700000000,"v":1.5,"host":"a"}`;
   });
   const place = { database: "d", measurement: "m" };
   const target = { ...place, types: new Map(), stored: new Map(), isDryRun: true };
   const tally = new TransferTally("points", { write: undefined, now: () => 0 });
-  const layout = await layoutOf({ link: new ServerLink({}), source, target, tally });
+  const layout = await inferPointLayout({
+    link: new TransferHttpClient({}),
+    source,
+    target,
+    tally,
+  });
   assert.deepEqual(Object.fromEntries(layout?.types ?? []), { v: "float", host: "tag" });
 });

@@ -6,26 +6,31 @@ import { CronosError } from "../../base/errors.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 import { secondOf } from "../../models/series/catalog/series-time.ts";
-import { CountedPart } from "./checkpoint.ts";
-import { uncounted } from "./conversions.ts";
-import { counted } from "./counted.ts";
+import { CountingCheckpoint } from "./checkpoint.ts";
+import { ignoreConversion } from "./conversions.ts";
+import { pluralize } from "./counted.ts";
 import type { ColumnType } from "./csv-columns.ts";
 import { pointOf, widenedType } from "./point-format.ts";
 import type { FieldType, Point, PointLayout } from "./point-format.ts";
-import { PointOverwrites } from "./point-overwrites.ts";
-import { isWhole, timeColumns } from "./row-times.ts";
-import type { MeasurementPlace } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
+import { PointOverwriteDetector } from "./point-overwrites.ts";
+import { isIntegerValue, detectTimeColumns } from "./row-times.ts";
+import type { MeasurementRef } from "./series-schema.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 import type { RowSource, SourceRow } from "./source-rows.ts";
-import { addStored, comparedFields, seriesText, TimeSpan } from "./stored-points.ts";
+import {
+  addStoredPoints,
+  comparableFields,
+  comparableSeriesKey,
+  TimeSpan,
+} from "./stored-points.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import type { MeasurementRules } from "./write-rules.ts";
 
 /** The name of the checkpoint entry that counts the non-empty rows. */
-export const ROWS_PART = "rows";
+export const ROWS_CHECKPOINT_KEY = "rows";
 const SAMPLE_ROWS = 1000;
 
-export interface SeriesTarget extends MeasurementPlace {
+export interface SeriesTarget extends MeasurementRef {
   readonly time?: string | undefined;
   readonly zone?: TimeZone | undefined;
   readonly types: ReadonlyMap<string, ColumnType>;
@@ -36,14 +41,14 @@ export interface SeriesTarget extends MeasurementPlace {
 }
 
 export interface SeriesImport {
-  readonly link: ServerLink;
+  readonly link: TransferHttpClient;
   readonly source: RowSource;
   readonly target: SeriesTarget;
   readonly tally: TransferTally;
 }
 
 async function* readable(source: RowSource): AsyncGenerator<SourceRow[], void, undefined> {
-  for await (const rows of source.read(uncounted)) {
+  for await (const rows of source.read(ignoreConversion)) {
     yield rows.filter((row): row is SourceRow => "document" in row && row.document.size > 0);
   }
 }
@@ -52,10 +57,13 @@ async function* readable(source: RowSource): AsyncGenerator<SourceRow[], void, u
  * Chooses the time columns and the type of every other column. Returns undefined if there is no
  * readable row.
  */
-export async function layoutOf({ source, target }: SeriesImport): Promise<PointLayout | undefined> {
+export async function inferPointLayout({
+  source,
+  target,
+}: SeriesImport): Promise<PointLayout | undefined> {
   const fixed = new Map(target.stored);
   for (const [name, type] of target.types) {
-    if (type === "decimal") throw mistake(`Invalid --types ${name}=decimal: points have floats`);
+    if (type === "decimal") throw usageError(`Invalid --types ${name}=decimal: points have floats`);
     if (type !== "date") fixed.set(name, type === "text" ? "string" : type);
   }
   const sample: BsonDocument[] = [];
@@ -68,7 +76,7 @@ export async function layoutOf({ source, target }: SeriesImport): Promise<PointL
         // A column such as the time of day may be empty in the first rows.
         isSampled ||= value !== null && sample.length < 2 * SAMPLE_ROWS && !guessed.has(name);
         if (value !== null) guessed.set(name, widenedType(guessed.get(name), value));
-        if (isWhole(value) && Number(value) < 0) negative.add(name);
+        if (isIntegerValue(value) && Number(value) < 0) negative.add(name);
       }
       if (isSampled) sample.push(document);
     }
@@ -76,13 +84,13 @@ export async function layoutOf({ source, target }: SeriesImport): Promise<PointL
   if (sample.length === 0) return undefined;
   const others = new Set(fixed.keys());
   const isInteger = (name: string) => target.types.get(name) === "integer";
-  const found = timeColumns(sample, target.time, { others, isInteger, zone: target.zone });
+  const found = detectTimeColumns(sample, target.time, { others, isInteger, zone: target.zone });
   const form = source.columns.get(found.time)?.form ?? { zone: target.zone };
   const types = new Map<string, FieldType>();
   for (const [name, type] of guessed) {
     if (name === found.time || name === found.clock) continue;
     const column = source.columns.get(name);
-    if (column?.isAmbiguous === true) throw mistake(`Column ${name}: ${column.reason}`);
+    if (column?.isAmbiguous === true) throw usageError(`Column ${name}: ${column.reason}`);
     const isField = column?.isMeasured === true || target.isAllText === true;
     const own = type === "unsigned" && negative.has(name) ? "float" : type;
     types.set(name, fixed.get(name) ?? (isField ? "string" : own));
@@ -101,29 +109,33 @@ export async function checkOverwrites(
   rules: MeasurementRules,
 ): Promise<number> {
   const { link, source, target, tally } = job;
-  const isResumed = tally.checkpoint.markOf(ROWS_PART) !== undefined;
+  const isResumed = tally.checkpoint.markOf(ROWS_CHECKPOINT_KEY) !== undefined;
   const candidates = [...layout.types]
     .filter(([name, type]) => type !== "tag" && type !== "float" && !target.types.has(name))
     .map(([name]) => name);
-  const overwrites = new PointOverwrites(isResumed ? [] : candidates);
+  const overwrites = new PointOverwriteDetector(isResumed ? [] : candidates);
   const place = { ...target, policy: rules.policy };
   try {
     const span = new TimeSpan();
-    const part = new CountedPart(tally.checkpoint, ROWS_PART);
+    const part = new CountingCheckpoint(tally.checkpoint, ROWS_CHECKPOINT_KEY);
     for await (const rows of readable(source)) {
       for (const { document, line } of rows) {
         const point = part.skips() ? undefined : pointIfValid(document, layout, rules);
         if (point === undefined) continue;
         const { tags, time, fields } = point;
-        overwrites.add({ tags: seriesText(tags), time, fields: comparedFields(fields) }, line);
+        overwrites.add(
+          { tags: comparableSeriesKey(tags), time, fields: comparableFields(fields) },
+          line,
+        );
         span.add(time);
       }
     }
-    if (rules.isStored && span.rows > 0) await addStored({ link, tally, place, span }, overwrites);
+    if (rules.isStored && span.rows > 0)
+      await addStoredPoints({ link, tally, place, span }, overwrites);
     const found = overwrites.examine("--types column=tag keeps such points apart");
     if (found.tags.length > 0) throw missingTags(found.lost, found.tags, layout);
     const joined = found.merged - found.lost;
-    const what = `${counted(joined, "rows")} ${joined === 1 ? "is" : "are"}`;
+    const what = `${pluralize(joined, "rows")} ${joined === 1 ? "is" : "are"}`;
     if (joined > 0) tally.note(`${what} merged with rows of the same time and tags`);
     found.report(tally);
     return found.merged;
@@ -139,7 +151,7 @@ function pointIfValid(
   rules: MeasurementRules,
 ): Point | undefined {
   try {
-    const point = pointOf(document, layout, uncounted);
+    const point = pointOf(document, layout, ignoreConversion);
     return rules.refusal(secondOf(point.time), point.fields) === undefined ? point : undefined;
   } catch {
     return undefined;
@@ -150,13 +162,13 @@ function missingTags(lost: number, tags: readonly string[], { types }: PointLayo
   const asTags = tags.map((name) => `${name}=tag`).join(",");
   const asFields = tags.map((name) => `${name}=${types.get(name)?.replace("string", "text")}`);
   const quoted = (flag: string): string => (/^[\w=,]+$/.test(flag) ? flag : `'${flag}'`);
-  return mistake(
-    `${counted(lost, "rows")} would be overwritten by rows with the same time and tags, so ` +
+  return usageError(
+    `${pluralize(lost, "rows")} would be overwritten by rows with the same time and tags, so ` +
       `nothing is written. Use --types ${quoted(asTags)} to keep them apart, or ` +
       `--types ${quoted(asFields.join(","))} to keep only the last row of each time`,
   );
 }
 
-function mistake(text: string): CronosError {
+function usageError(text: string): CronosError {
   return new CronosError("INVALID_ARGUMENT", text);
 }

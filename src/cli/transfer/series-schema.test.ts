@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
-import { ask, fieldTypes, quotedName, tagKeys } from "./series-schema.ts";
-import { ServerLink } from "./server-link.ts";
+import { runInfluxQuery, fieldTypes, quotedName, tagKeys } from "./series-schema.ts";
+import { TransferHttpClient } from "./server-link.ts";
 
 test("fieldTypes() and tagKeys() describe a measurement, and are empty if it does not exist", async () => {
   const { server, post } = await influxServer();
-  const link = new ServerLink({ server: await server.listen({ host: "127.0.0.1", port: 0 }) });
+  const link = new TransferHttpClient({
+    server: await server.listen({ host: "127.0.0.1", port: 0 }),
+  });
   await post("/write?db=db", String.raw`a"b,t=1 f=1,i=1i,s="x" 1`);
   const place = { database: "db", measurement: 'a"b' };
   const types = { f: "float", i: "integer", s: "string" };
@@ -14,7 +16,7 @@ test("fieldTypes() and tagKeys() describe a measurement, and are empty if it doe
   assert.deepEqual(await tagKeys(link, place), ["t"]);
   assert.equal((await fieldTypes(link, { ...place, database: "none" })).size, 0);
   assert.deepEqual(await tagKeys(link, { ...place, measurement: "none" }), []);
-  await assert.rejects(ask(link, "SHOW"), /answers error parsing query/);
+  await assert.rejects(runInfluxQuery(link, "SHOW"), /answers error parsing query/);
   assert.equal(quotedName('a"\\b'), String.raw`"a\"\\b"`);
   await server.close();
 });

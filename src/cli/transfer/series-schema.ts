@@ -1,8 +1,8 @@
 /** Reads databases, tag keys and field types from an InfluxQL server, and builds DDL statements. */
 import { CronosError } from "../../base/errors.ts";
-import type { ServerLink } from "./server-link.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 
-export interface MeasurementPlace {
+export interface MeasurementRef {
   readonly database: string;
   readonly measurement: string;
   /**
@@ -22,7 +22,7 @@ export interface SeriesTable {
   readonly values?: readonly (readonly unknown[])[];
 }
 
-interface QueryAnswer {
+interface QueryResponse {
   readonly results: readonly {
     readonly series?: readonly SeriesTable[];
     readonly error?: string;
@@ -30,23 +30,23 @@ interface QueryAnswer {
 }
 
 /** Runs a query and returns the series of its first statement. Throws if any statement fails. */
-export async function ask(
-  link: ServerLink,
+export async function runInfluxQuery(
+  link: TransferHttpClient,
   q: string,
   db?: string,
 ): Promise<readonly SeriesTable[]> {
   // Send the query in the body, because it may contain a password and proxies log URLs.
   const body = new URLSearchParams({ q });
   const answer = await link.text("/query", { body, query: { db } });
-  const { results } = JSON.parse(answer) as QueryAnswer;
+  const { results } = JSON.parse(answer) as QueryResponse;
   const error = results.find((result) => result.error !== undefined)?.error;
   if (error !== undefined) throw link.refusal(400, error);
   return results[0]?.series ?? [];
 }
 
 /** Runs a query and returns the rows of its first series as strings. */
-export async function valuesOf(link: ServerLink, q: string): Promise<string[][]> {
-  const [table] = await ask(link, q);
+export async function queryRows(link: TransferHttpClient, q: string): Promise<string[][]> {
+  const [table] = await runInfluxQuery(link, q);
   return (table?.values ?? []).map((row) => row.map(String));
 }
 
@@ -55,10 +55,10 @@ export async function valuesOf(link: ServerLink, q: string): Promise<string[][]>
  * `wanted` does not exist.
  */
 export async function chosenDatabases(
-  link: ServerLink,
+  link: TransferHttpClient,
   wanted: string | undefined,
 ): Promise<string[]> {
-  const all = (await databases(link)).filter((name) => name !== "_internal");
+  const all = (await listDatabases(link)).filter((name) => name !== "_internal");
   if (wanted === undefined) return all;
   // SHOW DATABASES does not list the internal _server database.
   if (all.includes(wanted) || wanted === "_server") return [wanted];
@@ -100,9 +100,9 @@ export function quotedName(name: string): string {
  * Returns the measurement's tag keys, or an empty list if the database or measurement does not
  * exist.
  */
-export async function tagKeys(link: ServerLink, place: MeasurementPlace): Promise<string[]> {
-  if (!(await databases(link)).includes(place.database)) return [];
-  const [table] = await ask(link, showOf("TAG", place), place.database);
+export async function tagKeys(link: TransferHttpClient, place: MeasurementRef): Promise<string[]> {
+  if (!(await listDatabases(link)).includes(place.database)) return [];
+  const [table] = await runInfluxQuery(link, showOf("TAG", place), place.database);
   return (table?.values ?? []).map(([name]) => String(name));
 }
 
@@ -111,37 +111,37 @@ export async function tagKeys(link: ServerLink, place: MeasurementPlace): Promis
  * `fieldKinds`.
  */
 export async function fieldTypes(
-  link: ServerLink,
-  place: MeasurementPlace,
+  link: TransferHttpClient,
+  place: MeasurementRef,
 ): Promise<Map<string, FieldKind>> {
   const all = await allFieldTypes(link, place);
-  return new Map(Array.from(all, ([name, kinds]) => [name, firstKind(kinds)]));
+  return new Map(Array.from(all, ([name, kinds]) => [name, preferredFieldKind(kinds)]));
 }
 
-export function firstKind(kinds: readonly FieldKind[]): FieldKind {
+export function preferredFieldKind(kinds: readonly FieldKind[]): FieldKind {
   return fieldKinds.find((kind) => kinds.includes(kind)) ?? "float";
 }
 
 /** Returns all types of each field, which can differ between shard groups. */
 export async function allFieldTypes(
-  link: ServerLink,
-  place: MeasurementPlace,
+  link: TransferHttpClient,
+  place: MeasurementRef,
 ): Promise<Map<string, FieldKind[]>> {
   const types = new Map<string, FieldKind[]>();
-  if (!(await databases(link)).includes(place.database)) return types;
-  const [table] = await ask(link, showOf("FIELD", place), place.database);
+  if (!(await listDatabases(link)).includes(place.database)) return types;
+  const [table] = await runInfluxQuery(link, showOf("FIELD", place), place.database);
   for (const [name, type] of table?.values ?? []) {
     types.set(String(name), [...(types.get(String(name)) ?? []), type as FieldKind]);
   }
   return types;
 }
 
-export async function databases(link: ServerLink): Promise<string[]> {
-  const [table] = await ask(link, "SHOW DATABASES");
+export async function listDatabases(link: TransferHttpClient): Promise<string[]> {
+  const [table] = await runInfluxQuery(link, "SHOW DATABASES");
   return (table?.values ?? []).map(([name]) => String(name));
 }
 
-function showOf(what: "TAG" | "FIELD", place: MeasurementPlace): string {
+function showOf(what: "TAG" | "FIELD", place: MeasurementRef): string {
   const { measurement, policy } = place;
   const from = policy === undefined ? "" : `${quotedName(policy)}.`;
   return `SHOW ${what} KEYS FROM ${from}${quotedName(measurement)}`;

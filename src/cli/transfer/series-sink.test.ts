@@ -8,14 +8,14 @@ import { influxServer } from "../../../test/support/influx-server.ts";
 import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import type { Checkpoint } from "./checkpoint.ts";
 import { importRows } from "./import-rows.ts";
-import type { RowsGiven } from "./import-rows.ts";
+import type { RowImportFlags } from "./import-rows.ts";
 
 async function importer(t: TestContext) {
   const { server: http, post } = await influxServer();
   const server = await http.listen({ host: "127.0.0.1", port: 0 });
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-points-"));
   t.after(() => http.close().then(() => rmSync(folder, { recursive: true })));
-  const write = (text: string, given: RowsGiven = {}, checkpoint?: Checkpoint) => {
+  const write = (text: string, given: RowImportFlags = {}, checkpoint?: Checkpoint) => {
     const source = { file: join(folder, "rows"), given: { server, series: "new.a b", ...given } };
     writeFileSync(source.file, text);
     const format = text.startsWith("{") ? "ndjson" : "csv";

@@ -4,18 +4,18 @@
  */
 import { toCronosError } from "../../base/errors.ts";
 import { secondOf } from "../../models/series/catalog/series-time.ts";
-import { CountedPart } from "./checkpoint.ts";
+import { CountingCheckpoint } from "./checkpoint.ts";
 import type { CountConversion } from "./conversions.ts";
 import { escapedMeasurement } from "./line-protocol.ts";
-import { OneAhead } from "./one-ahead.ts";
+import { PipelinedSender } from "./one-ahead.ts";
 import { pointOf } from "./point-format.ts";
 import type { FieldType, PointLayout } from "./point-format.ts";
 import { PointSink } from "./point-sink.ts";
-import { ROWS_PART } from "./series-plan.ts";
+import { ROWS_CHECKPOINT_KEY } from "./series-plan.ts";
 import type { SeriesImport } from "./series-plan.ts";
-import { ask, databases, fieldTypes, quotedName, tagKeys } from "./series-schema.ts";
-import type { MeasurementPlace } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
+import { runInfluxQuery, listDatabases, fieldTypes, quotedName, tagKeys } from "./series-schema.ts";
+import type { MeasurementRef } from "./series-schema.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 import type { SourceRow } from "./source-rows.ts";
 import type { MeasurementRules } from "./write-rules.ts";
 
@@ -24,8 +24,8 @@ const CHARACTERS_MAX = 4 * 1024 * 1024;
 
 /** The tags and fields that a measurement has. */
 export async function storedTypes(
-  link: ServerLink,
-  place: MeasurementPlace,
+  link: TransferHttpClient,
+  place: MeasurementRef,
 ): Promise<Map<string, FieldType>> {
   const tags = (await tagKeys(link, place)).map((name) => [name, "tag"] as const);
   return new Map<string, FieldType>([...tags, ...(await fieldTypes(link, place))]);
@@ -39,21 +39,21 @@ interface SeriesPlan {
 export class SeriesSink {
   readonly #job: SeriesImport & SeriesPlan;
   readonly #count: CountConversion;
-  readonly #ahead = new OneAhead();
-  readonly #part: CountedPart;
+  readonly #ahead = new PipelinedSender();
+  readonly #part: CountingCheckpoint;
   #batch: { readonly text: string; readonly line: number }[] = [];
   #characters = 0;
 
   constructor(job: SeriesImport & SeriesPlan, count: CountConversion) {
     this.#job = job;
     this.#count = count;
-    this.#part = new CountedPart(job.tally.checkpoint, ROWS_PART);
+    this.#part = new CountingCheckpoint(job.tally.checkpoint, ROWS_CHECKPOINT_KEY);
   }
 
   async begin(): Promise<void> {
     const { link, target } = this.#job;
-    if (target.isDryRun || (await databases(link)).includes(target.database)) return;
-    await ask(link, `CREATE DATABASE ${quotedName(target.database)}`);
+    if (target.isDryRun || (await listDatabases(link)).includes(target.database)) return;
+    await runInfluxQuery(link, `CREATE DATABASE ${quotedName(target.database)}`);
   }
 
   async add({ document, line }: SourceRow): Promise<void> {

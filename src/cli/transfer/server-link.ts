@@ -9,15 +9,15 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { systemErrorCode } from "../../base/any-realm.ts";
 import { CronosError } from "../../base/errors.ts";
 import { backoffMs } from "../../ports/backoff.ts";
-import { errorIn } from "../http-answer.ts";
-import type { HttpAnswer } from "../http-answer.ts";
+import { extractErrorMessage } from "../http-answer.ts";
+import type { HttpClientResponse } from "../http-answer.ts";
 import { HttpClient } from "../http-client.ts";
 import type { HttpRequest } from "../http-client.ts";
-import { loginOf, targetUrl } from "../http-target.ts";
+import { resolveLogin, parseServerUrl } from "../http-target.ts";
 import type { Login } from "../http-target.ts";
-import { NoConnection } from "../no-connection.ts";
-import { rateWaitMs } from "./rate-wait.ts";
-import { checkLastChunk, wholeAnswer } from "./whole-answer.ts";
+import { ConnectionError } from "../no-connection.ts";
+import { rateLimitWaitMs } from "./rate-wait.ts";
+import { checkLastChunk, mergeQueryChunks } from "./whole-answer.ts";
 
 const RETRIES_MAX = 5;
 const backoff = { firstMs: 500, maxMs: 8000 };
@@ -26,7 +26,7 @@ const QUERY_PATH = "/query";
 /**
  * The address and credentials of a server. The address defaults to CRONOS_URL, then to localhost.
  */
-export interface ServerPlace {
+export interface ServerConnectionOptions {
   readonly server?: string;
   readonly user?: string;
   readonly password?: string;
@@ -34,41 +34,43 @@ export interface ServerPlace {
   readonly defaultPassword?: string | undefined;
 }
 
-export type LinkRequest = Omit<HttpRequest, "path">;
+export type TransferRequest = Omit<HttpRequest, "path">;
 
-export function serverUrl({ server }: ServerPlace): string {
+export function serverUrl({ server }: ServerConnectionOptions): string {
   return server ?? process.env["CRONOS_URL"] ?? "http://127.0.0.1:8080";
 }
 
-export function serverLogin(place: ServerPlace): Login | undefined {
-  return loginOf(targetUrl(serverUrl(place)), place, { CRONOS_PASSWORD: place.defaultPassword });
+export function serverLogin(place: ServerConnectionOptions): Login | undefined {
+  return resolveLogin(parseServerUrl(serverUrl(place)), place, {
+    CRONOS_PASSWORD: place.defaultPassword,
+  });
 }
 
-export class ServerLink {
+export class TransferHttpClient {
   readonly #client: HttpClient;
-  readonly #shown: string;
+  readonly #displayAddress: string;
 
-  constructor(place: ServerPlace) {
+  constructor(place: ServerConnectionOptions) {
     this.#client = new HttpClient(serverUrl(place), { login: serverLogin(place) });
-    this.#shown = this.#client.shown;
+    this.#displayAddress = this.#client.shown;
   }
 
   /**
    * Returns the response, even with an error status. It retries after a rate limit, and throws
    * LIMIT_EXCEEDED for other limits.
    */
-  async ask(path: string, given: LinkRequest = {}): Promise<HttpAnswer> {
+  async ask(path: string, given: TransferRequest = {}): Promise<HttpClientResponse> {
     for (;;) {
-      const answer = await this.#askUntilReady(path, given);
+      const answer = await this.#sendWithRetries(path, given);
       if (answer.status !== 429) return answer;
-      const reason = errorIn(await answer.text());
-      const waitMs = rateWaitMs(reason);
+      const reason = extractErrorMessage(await answer.text());
+      const waitMs = rateLimitWaitMs(reason);
       if (waitMs !== undefined) await sleep(waitMs);
-      else throw new CronosError("LIMIT_EXCEEDED", `${this.#shown} answers ${reason}`);
+      else throw new CronosError("LIMIT_EXCEEDED", `${this.#displayAddress} answers ${reason}`);
     }
   }
 
-  async #askUntilReady(path: string, given: LinkRequest): Promise<HttpAnswer> {
+  async #sendWithRetries(path: string, given: TransferRequest): Promise<HttpClientResponse> {
     // InfluxDB also takes the user and password from the parameters `u` and `p`.
     const { u, p } = Object.fromEntries(this.#client.url.searchParams);
     const query = { u, p, chunked: path === QUERY_PATH || undefined, ...given.query };
@@ -82,7 +84,7 @@ export class ServerLink {
       } catch (error) {
         // A refused connection is not retried, because the address is probably wrong.
         const isLost =
-          error instanceof NoConnection && systemErrorCode(error.cause) !== "ECONNREFUSED";
+          error instanceof ConnectionError && systemErrorCode(error.cause) !== "ECONNREFUSED";
         if (isLast || !isLost) throw error;
       }
       await sleep(backoffMs(backoff, retries));
@@ -90,15 +92,18 @@ export class ServerLink {
   }
 
   /** Returns the response body as text. Throws the server's error if the request fails. */
-  async text(path: string, request: LinkRequest = {}): Promise<string> {
+  async text(path: string, request: TransferRequest = {}): Promise<string> {
     const answer = await this.ask(path, request);
     const text = await answer.text();
-    if (answer.ok) return path === QUERY_PATH ? wholeAnswer(text, this.#shown) : text;
+    if (answer.ok) return path === QUERY_PATH ? mergeQueryChunks(text, this.#displayAddress) : text;
     throw this.refusal(answer.status, text);
   }
 
   /** Yields the lines of the response, with backpressure. */
-  async *lines(path: string, request: LinkRequest = {}): AsyncGenerator<string, void, undefined> {
+  async *lines(
+    path: string,
+    request: TransferRequest = {},
+  ): AsyncGenerator<string, void, undefined> {
     const answer = await this.ask(path, request);
     if (!answer.ok) throw this.refusal(answer.status, await answer.text());
     let last = "";
@@ -106,19 +111,22 @@ export class ServerLink {
       last = lines.findLast((line) => line !== "") ?? last;
       yield* lines;
     }
-    if (path === QUERY_PATH) checkLastChunk(last, this.#shown);
+    if (path === QUERY_PATH) checkLastChunk(last, this.#displayAddress);
   }
 
   refusal(status: number, text: string): CronosError {
-    const reason = errorIn(text);
+    const reason = extractErrorMessage(text);
     if (status === 401) {
       const expected = "say --user and --password (CronosDB only), or http://user:password@host";
-      return new CronosError("UNAUTHENTICATED", `${this.#shown} refuses the user: ${expected}`);
+      return new CronosError(
+        "UNAUTHENTICATED",
+        `${this.#displayAddress} refuses the user: ${expected}`,
+      );
     }
     const code = status === 403 ? "PERMISSION_DENIED" : "INVALID_ARGUMENT";
     return new CronosError(
       status >= 500 ? "UNAVAILABLE" : code,
-      `${this.#shown} answers ${reason}`,
+      `${this.#displayAddress} answers ${reason}`,
     );
   }
 }

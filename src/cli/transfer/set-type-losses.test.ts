@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { influxServer } from "../../../test/support/influx-server.ts";
 import { summaryOf } from "../../../test/support/transfer-runs.ts";
 import { exportPoints } from "./export-series.ts";
-import { ServerLink } from "./server-link.ts";
+import { TransferHttpClient } from "./server-link.ts";
 
 /** Each case lists the values before SET TYPE, the new type, a later value, and the summary. */
 const cases = [
@@ -20,7 +20,9 @@ const cases = [
 test("exportPoints() counts the values that SET TYPE converts, changes or hides", async (t) => {
   const { server, post } = await influxServer();
   t.after(() => server.close());
-  const link = new ServerLink({ server: await server.listen({ host: "127.0.0.1", port: 0 }) });
+  const link = new TransferHttpClient({
+    server: await server.listen({ host: "127.0.0.1", port: 0 }),
+  });
   for (const [at, [before, type, after, expected]] of cases.entries()) {
     const database = `d${at}`;
     const ask = (q: string) => post(`/query?db=${database}&q=${encodeURIComponent(q)}`, "");

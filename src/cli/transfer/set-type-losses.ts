@@ -4,33 +4,33 @@
  * to the type in which a value was written returns the original, which is compared with the
  * exported value.
  */
-import { shownCell } from "./conversions.ts";
-import { counted } from "./counted.ts";
-import { tablesIn } from "./query-chunk.ts";
-import { chosenDatabases, quotedName, valuesOf } from "./series-schema.ts";
-import type { FieldKind, MeasurementPlace } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
+import { cellForMessage } from "./conversions.ts";
+import { pluralize } from "./counted.ts";
+import { parseQueryChunk } from "./query-chunk.ts";
+import { chosenDatabases, quotedName, queryRows } from "./series-schema.ts";
+import type { FieldKind, MeasurementRef } from "./series-schema.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
-import { writtenTypes } from "./written-types.ts";
+import { readWrittenFieldTypes } from "./written-types.ts";
 import type { TypeSpan } from "./written-types.ts";
 
 type Value = number | bigint | string | boolean;
 
-interface SetField extends MeasurementPlace {
+interface SetField extends MeasurementRef {
   readonly name: string;
   readonly setKind: FieldKind;
 }
 
 /** Counts omitted or changed values as rejected, in the database `wanted` or in all databases. */
-export async function reportSetTypes(
-  link: ServerLink,
+export async function reportSetTypeLosses(
+  link: TransferHttpClient,
   wanted: string | undefined,
   tally: TransferTally,
 ): Promise<void> {
   for (const database of await chosenDatabases(link, wanted)) {
-    const measurements = await valuesOf(link, `SHOW MEASUREMENTS ON ${quotedName(database)}`);
+    const measurements = await queryRows(link, `SHOW MEASUREMENTS ON ${quotedName(database)}`);
     for (const [measurement = ""] of measurements) {
-      const fields = await writtenTypes(link, { database, measurement });
+      const fields = await readWrittenFieldTypes(link, { database, measurement });
       if (fields === undefined) return;
       for (const [name, { setKind, spans }] of fields) {
         if (setKind === undefined) continue;
@@ -42,7 +42,7 @@ export async function reportSetTypes(
 }
 
 async function compare(
-  { link, tally }: { readonly link: ServerLink; readonly tally: TransferTally },
+  { link, tally }: { readonly link: TransferHttpClient; readonly tally: TransferTally },
   field: SetField,
   spans: readonly TypeSpan[],
 ): Promise<void> {
@@ -54,21 +54,24 @@ async function compare(
     const from = `${quotedName(span.policy)}.${quotedName(measurement)}${whereOf(span)}`;
     const q = `SELECT ${quotedName(name)}::field, ${cast} FROM ${from} GROUP BY *`;
     for await (const text of link.lines("/query", { query: { db, q } })) {
-      for (const row of tablesIn(text, link).flatMap(({ values = [] }) => values)) {
+      for (const row of parseQueryChunk(text, link).flatMap(({ values = [] }) => values)) {
         const [time, shown, written] = row as [string, Value | null, Value | null];
         if (written === null || isOnlyCast(shown, written, { setKind, kind: span.kind })) continue;
         if (shown !== null && isSame(shown, written)) {
           converted++;
           continue;
         }
-        const result = shown === null ? "is left out" : `becomes ${shownCell(String(shown))}`;
+        const result = shown === null ? "is left out" : `becomes ${cellForMessage(String(shown))}`;
         const cause = `the field is set to ${setKind}; SELECT ${cast} returns the original`;
-        tally.refuse(`${place} at ${time}`, `${shownCell(String(written))} ${result}: ${cause}`);
+        tally.refuse(
+          `${place} at ${time}`,
+          `${cellForMessage(String(written))} ${result}: ${cause}`,
+        );
       }
     }
   }
   if (converted === 0) return;
-  tally.note(`${place}: ${counted(converted, "values")} converted to ${setKind} by SET TYPE`);
+  tally.note(`${place}: ${pluralize(converted, "values")} converted to ${setKind} by SET TYPE`);
 }
 
 /**

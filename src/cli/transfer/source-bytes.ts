@@ -16,20 +16,20 @@ export async function* sourceBytes(
   file: string,
   onRead?: (share: number) => void,
 ): AsyncGenerator<Buffer, void, undefined> {
-  if (file === "-") return yield* unpacked(process.stdin, "Standard input");
+  if (file === "-") return yield* gunzipIfNeeded(process.stdin, "Standard input");
   // If stat() fails, the read below reports the error.
   const size = await stat(file).then(
     (found) => found.size,
     () => 0,
   );
   const source = createReadStream(file, { highWaterMark: PART_BYTES });
-  for await (const part of unpacked(source, file)) {
+  for await (const part of gunzipIfNeeded(source, file)) {
     if (size > 0) onRead?.(Math.min(1, source.bytesRead / size));
     yield part;
   }
 }
 
-export async function* unpacked(
+export async function* gunzipIfNeeded(
   source: Readable,
   name: string,
 ): AsyncGenerator<Buffer, void, undefined> {

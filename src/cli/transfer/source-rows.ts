@@ -31,7 +31,7 @@ const SAMPLE_CHARACTERS = 256 * 1024;
 /**
  * Returns the beginning of the input. If that is the whole input, it always ends with a newline.
  */
-export async function sampleOf(text: AsyncIterable<string>): Promise<string> {
+export async function readTextSample(text: AsyncIterable<string>): Promise<string> {
   let sample = "";
   for await (const part of text) {
     sample += part;

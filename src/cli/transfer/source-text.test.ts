@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { test } from "node:test";
 import { gzipSync } from "node:zlib";
-import { unpacked } from "./source-bytes.ts";
+import { gunzipIfNeeded } from "./source-bytes.ts";
 import { sourceText } from "./source-text.ts";
 
 async function read(bytes: Buffer, encoding?: string): Promise<string> {
@@ -11,7 +11,7 @@ async function read(bytes: Buffer, encoding?: string): Promise<string> {
     return bytes.subarray(at * 3, at * 3 + 3);
   });
   let text = "";
-  const source = unpacked(Readable.from(parts), "file");
+  const source = gunzipIfNeeded(Readable.from(parts), "file");
   for await (const part of sourceText(source, encoding)) text += part;
   return text;
 }

@@ -10,8 +10,8 @@ import { isUtf8 } from "node:buffer";
 import { TextDecoder } from "node:util";
 import { CronosError } from "../../base/errors.ts";
 import { describeUtf8Error, detectUtf16 } from "../../base/plain-text.ts";
-import { shownCell } from "./conversions.ts";
-import { checkWestern } from "./legacy-encoding.ts";
+import { cellForMessage } from "./conversions.ts";
+import { checkWindows1252 } from "./legacy-encoding.ts";
 
 const lineFeed = 0x0a;
 
@@ -97,9 +97,9 @@ function westernDecoder(onEncoding: (text: string) => void): Decode {
   return (bytes = Buffer.alloc(0)) => {
     // Without `stream`, some versions of Node decode Latin-1 instead.
     const text = decoder.decode(bytes, { stream: true });
-    const word = checkWestern(text, bytes);
+    const word = checkWindows1252(text, bytes);
     if (example === undefined && word !== undefined) {
-      example = shownCell(word);
+      example = cellForMessage(word);
       onEncoding(`windows-1252 (guessed; if ${example} is wrong, set --encoding)`);
     }
     return text;

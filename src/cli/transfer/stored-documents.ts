@@ -5,11 +5,11 @@ import { readDocument, readField } from "../../bson/read.ts";
 import { encodeDocument } from "../../bson/write.ts";
 import { idKeyOf } from "../../models/documents/bucket-writer.ts";
 import { documentDigest } from "./document-digest.ts";
-import { asBytes, driverDocument } from "./driver-document.ts";
+import { asRawCursor, toDriverDocument } from "./driver-document.ts";
 
 const UNAUTHORIZED = 13;
 
-export interface Comparison {
+export interface DocumentComparison {
   /** The documents whose _id is not in the collection. */
   readonly missing: readonly Buffer[];
   readonly same: readonly Buffer[];
@@ -23,10 +23,10 @@ export interface Comparison {
 export async function compareWithStored(
   collection: Collection,
   documents: readonly Buffer[],
-): Promise<Comparison | undefined> {
+): Promise<DocumentComparison | undefined> {
   const ids = documents.map((document) => {
     const onlyId = encodeDocument(new Map([["_id", readField(document, "_id") ?? null]]));
-    return driverDocument(onlyId).get("_id");
+    return toDriverDocument(onlyId).get("_id");
   });
   const byId = new Map<string, Buffer[]>();
   for (const document of documents) {
@@ -37,7 +37,7 @@ export async function compareWithStored(
   const different: Buffer[] = [];
   const filter: Document = { _id: { $in: ids } };
   try {
-    for await (const stored of asBytes(collection.find(filter, { raw: true }))) {
+    for await (const stored of asRawCursor(collection.find(filter, { raw: true }))) {
       for (const own of byId.get(idKeyOf(stored)) ?? []) {
         (isSame(own, stored) ? same : different).push(own);
       }

@@ -5,7 +5,7 @@ import { rounds, testSeed } from "../../../test/support/torture.ts";
 import { parseExtendedDocument, printExtendedJson } from "../../bson/extended-json.ts";
 import { BsonDate, maxKey } from "../../bson/types.ts";
 import type { BsonValue } from "../../bson/types.ts";
-import { isMisread, parseStored } from "./stored-json.ts";
+import { isAmbiguousExtendedJson, parseStoredDocument } from "./stored-json.ts";
 
 const name = fc.constantFrom("a", "$date", "$oid", "$numberInt", "$type", "$regex", "$options");
 const { value } = fc.letrec<{ value: BsonValue }>((tie) => ({
@@ -16,7 +16,7 @@ const { value } = fc.letrec<{ value: BsonValue }>((tie) => ({
   ),
 }));
 
-test("isMisread() finds every stored document that an import would change or refuse", () => {
+test("isAmbiguousExtendedJson() finds every stored document that an import would change or refuse", () => {
   const property = fc.property(value, (v) => {
     const line = printExtendedJson(
       new Map([
@@ -25,8 +25,8 @@ test("isMisread() finds every stored document that an import would change or ref
       ]),
       { isCanonical: true },
     );
-    assert.equal(parseStored(line).get("_id"), "a");
-    if (isMisread(line)) return;
+    assert.equal(parseStoredDocument(line).get("_id"), "a");
+    if (isAmbiguousExtendedJson(line)) return;
     assert.equal(printExtendedJson(parseExtendedDocument(line), { isCanonical: true }), line);
   });
   fc.assert(property, { seed: testSeed, numRuns: rounds(500, 20_000) });

@@ -9,7 +9,7 @@ import { isDocument } from "../../bson/types.ts";
 import type { BsonDocument } from "../../bson/types.ts";
 
 /** Parses a document. An object that is not a valid type wrapper is kept as an ordinary object. */
-export function parseStored(line: string): BsonDocument {
+export function parseStoredDocument(line: string): BsonDocument {
   return parse(line).document;
 }
 
@@ -26,7 +26,7 @@ const rareType = new RegExp(String.raw`\{"\$(?!(?:${commonTypes.join("|")})\})`)
  * Returns true if an import would reject the line, or would read one of its objects as a different
  * value.
  */
-export function isMisread(line: string): boolean {
+export function isAmbiguousExtendedJson(line: string): boolean {
   if (!rareType.test(line)) return false;
   const { document, isValid } = parse(line);
   return !isValid || printExtendedJson(document, { isCanonical: true }) !== line;

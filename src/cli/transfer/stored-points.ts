@@ -1,11 +1,11 @@
 /** Reads the points that an import may replace, so that point-overwrites.ts can compare them. */
-import { counted } from "./counted.ts";
-import { STORED } from "./point-overwrites.ts";
-import type { ComparedPoint, PointOverwrites } from "./point-overwrites.ts";
-import { tablesIn } from "./query-chunk.ts";
-import { ask, quotedName } from "./series-schema.ts";
-import type { MeasurementPlace } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
+import { pluralize } from "./counted.ts";
+import { STORED_POINT_LINE } from "./point-overwrites.ts";
+import type { ComparedPoint, PointOverwriteDetector } from "./point-overwrites.ts";
+import { parseQueryChunk } from "./query-chunk.ts";
+import { runInfluxQuery, quotedName } from "./series-schema.ts";
+import type { MeasurementRef } from "./series-schema.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /**
@@ -31,11 +31,11 @@ export class TimeSpan {
 }
 
 export interface StoredRange {
-  readonly link: ServerLink;
+  readonly link: TransferHttpClient;
   readonly tally: TransferTally;
-  readonly place: MeasurementPlace;
+  readonly place: MeasurementRef;
   readonly span: TimeSpan;
-  /** The prefix that distinguishes this measurement in series keys (see seriesText()). */
+  /** The prefix that distinguishes this measurement in series keys (see comparableSeriesKey()). */
   readonly prefix?: string;
 }
 
@@ -43,7 +43,7 @@ type Tags = readonly (readonly [string, string])[];
 type Fields = readonly { readonly name: string; readonly value: unknown }[];
 
 /** Identifies a series. `prefix` distinguishes measurements, if an import has several. */
-export function seriesText(tags: Tags, prefix = ""): string {
+export function comparableSeriesKey(tags: Tags, prefix = ""): string {
   const filled = tags
     .filter(([, value]) => value !== "")
     .map(([name, value]) => {
@@ -56,7 +56,7 @@ export function seriesText(tags: Tags, prefix = ""): string {
  * Converts field values to strings that are equal if the values are. For a duplicate name, the last
  * value wins.
  */
-export function comparedFields(fields: Fields): ComparedPoint["fields"] {
+export function comparableFields(fields: Fields): ComparedPoint["fields"] {
   const texts = fields.map(({ name, value }) => {
     return [name, typeof value === "string" ? `"${value}` : String(value)] as const;
   });
@@ -64,29 +64,32 @@ export function comparedFields(fields: Fields): ComparedPoint["fields"] {
 }
 
 /** Adds the stored points of the range. Returns whether there are any to compare. */
-export async function addStored(
+export async function addStoredPoints(
   { link, tally, place, span, prefix }: StoredRange,
-  overwrites: PointOverwrites,
+  overwrites: PointOverwriteDetector,
 ): Promise<boolean> {
   const { database: db, policy, measurement } = place;
   const source = `${policy ? `${quotedName(policy)}.` : ""}${quotedName(measurement)}`;
   const from = `FROM ${source} WHERE time >= ${span.first} AND time <= ${span.last}`;
-  const [counts] = await ask(link, `SELECT count(*) ${from}`, db);
+  const [counts] = await runInfluxQuery(link, `SELECT count(*) ${from}`, db);
   const count = Math.max(0, ...(counts?.values?.[0]?.slice(1) ?? []).map(Number));
   if (count === 0) return false;
   if (count > comparedMax.points + comparedMax.perRow * span.rows) {
-    const what = `${measurement} has at least ${counted(count, "points")} in this time range`;
+    const what = `${measurement} has at least ${pluralize(count, "points")} in this time range`;
     tally.note(`${what}; those with the time and tags of a row are replaced`);
     return false;
   }
   const query = { db, q: `SELECT *::field ${from} GROUP BY *`, epoch: "ns" };
   for await (const text of link.lines("/query", { query })) {
-    for (const { tags = {}, columns, values = [] } of tablesIn(text, link)) {
-      const series = seriesText(Object.entries(tags), prefix);
+    for (const { tags = {}, columns, values = [] } of parseQueryChunk(text, link)) {
+      const series = comparableSeriesKey(Object.entries(tags), prefix);
       for (const [time, ...cells] of values) {
         const all = cells.map((value, at) => ({ name: columns[at + 1] ?? "", value }));
-        const fields = comparedFields(all.filter(({ value }) => value !== null));
-        overwrites.add({ tags: series, fields, time: BigInt(time as number | bigint) }, STORED);
+        const fields = comparableFields(all.filter(({ value }) => value !== null));
+        overwrites.add(
+          { tags: series, fields, time: BigInt(time as number | bigint) },
+          STORED_POINT_LINE,
+        );
       }
     }
   }

@@ -13,7 +13,7 @@ import { lowestId } from "../../models/keys/streams/stream-id.ts";
 import { BLOCK_ENTRIES } from "../../models/keys/streams/stream.ts";
 import type { StreamEntry } from "../../models/keys/streams/stream.ts";
 import type { PendingEntry } from "../../models/keys/streams/stream-rows.ts";
-import { PIECE_BYTES } from "./redis-keys.ts";
+import { KEY_PIECE_BYTES_MAX } from "./redis-keys.ts";
 
 export class StreamEncoder {
   readonly #nodes: Buffer[] = [];
@@ -31,7 +31,8 @@ export class StreamEncoder {
       if (this.#length++ === 0) ids.firstId = part.id;
       ids.lastId = part.id;
       this.#bytes += bytesOfPart(part);
-      if (this.#entries.push(part) === BLOCK_ENTRIES || this.#bytes > PIECE_BYTES) this.#endNode();
+      if (this.#entries.push(part) === BLOCK_ENTRIES || this.#bytes > KEY_PIECE_BYTES_MAX)
+        this.#endNode();
     } else if (part.kind === "stream") {
       if (part.lastId > ids.lastId) ids.lastId = part.lastId;
       ids.maxDeletedId = part.maxDeletedId;

@@ -3,8 +3,8 @@
  * start sending its points to other hosts.
  */
 import { isCronosError } from "../../base/errors.ts";
-import { ask } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
+import { runInfluxQuery } from "./series-schema.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /**
@@ -12,11 +12,11 @@ import type { TransferTally } from "./transfer-tally.ts";
  * passwords.
  */
 export async function subscriptionsOf(
-  link: ServerLink,
+  link: TransferHttpClient,
   database: string | undefined,
   tally: TransferTally,
 ): Promise<string[]> {
-  const tables = await ask(link, "SHOW SUBSCRIPTIONS").catch((error: unknown) => {
+  const tables = await runInfluxQuery(link, "SHOW SUBSCRIPTIONS").catch((error: unknown) => {
     if (!isCronosError(error, "PERMISSION_DENIED")) throw error;
     tally.note("Subscriptions are not copied, and only administrators can list them");
     return [];

@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
 import { wholeServer } from "../../../test/support/whole-server.ts";
-import { ServerLink } from "./server-link.ts";
+import { TransferHttpClient } from "./server-link.ts";
 import { importTableCommand } from "./table-commands.ts";
 
 test("importTableCommand() names the quota of the default namespace in a dry run", async (t) => {
@@ -12,7 +12,7 @@ test("importTableCommand() names the quota of the default namespace in a dry run
   const headers = { "content-type": "application/json" };
   const body = '{"storageBytes":900}';
   const request = { method: "PUT", headers, body } as const;
-  await new ServerLink({ server }).text("/api/v1/limits/namespaces/global", request);
+  await new TransferHttpClient({ server }).text("/api/v1/limits/namespaces/global", request);
   const folder = mkdtempSync(join(tmpdir(), "cronosdb-table-"));
   const { exitCode } = process;
   t.after(() => {

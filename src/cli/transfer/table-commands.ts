@@ -1,14 +1,19 @@
 /** Defines the subcommands that import and export CSV and NDJSON. */
 import type { Command } from "commander";
-import type { RowsGiven } from "./import-rows.ts";
-import type { ExportGiven } from "./run-export.ts";
-import { runImport, runTask } from "./run-lazily.ts";
-import { choice, formatCommand, noFile, resumeHelp } from "./transfer-options.ts";
+import type { RowImportFlags } from "./import-rows.ts";
+import type { ExportFlags } from "./run-export.ts";
+import { runImport, runTransferLazily } from "./run-lazily.ts";
+import {
+  choiceOption,
+  transferSubcommand,
+  stdoutDefaultHelp,
+  resumeHelp,
+} from "./transfer-options.ts";
 
 export function importTableCommand(format: "csv" | "ndjson"): Command {
   const input = format === "csv" ? "CSV rows" : "JSON Lines";
   const description = `${input} as documents of a bucket, or points of a measurement`;
-  const command = formatCommand(format, description)
+  const command = transferSubcommand(format, description)
     .argument("<file>", "Input file, plain or gzip-compressed; - is standard input")
     .option("--dry-run", "Read and check the input without writing anything")
     .option("--resume", resumeHelp)
@@ -30,10 +35,12 @@ export function importTableCommand(format: "csv" | "ndjson"): Command {
       .option("--all-text", "Keep cells exactly as written, except in the columns of --types")
       .option("--missing <text,…>", "Values to treat as missing, such as NA")
       .option("--plain", "Keep leading apostrophes and \\N, which exports use as escapes")
-      .addOption(choice("--decimal <sign>", "Decimal mark", [".", ","]))
-      .addOption(choice("--dates <order>", "Order in dates such as 1/2/2024", ["dmy", "mdy"]));
+      .addOption(choiceOption("--decimal <sign>", "Decimal mark", [".", ","]))
+      .addOption(
+        choiceOption("--dates <order>", "Order in dates such as 1/2/2024", ["dmy", "mdy"]),
+      );
   }
-  return command.action(async (file: string, given: RowsGiven) => {
+  return command.action(async (file: string, given: RowImportFlags) => {
     const { importRows } = await import("./import-rows.ts");
     const what = given.series === undefined ? "documents" : "points";
     const name = given.series?.split(".")[0] ?? given.namespace ?? "global";
@@ -46,17 +53,17 @@ export function importTableCommand(format: "csv" | "ndjson"): Command {
 export function exportTableCommand(format: "csv" | "ndjson"): Command {
   const what = format === "csv" ? "CSV" : "JSON Lines";
   const description = `Documents of a bucket, or the result of a query, as ${what}`;
-  const command = formatCommand(format, description)
-    .argument("[file]", `File; ${noFile}`, "-")
+  const command = transferSubcommand(format, description)
+    .argument("[file]", `File; ${stdoutDefaultHelp}`, "-")
     .option("--bucket <name>", "Bucket of the documents")
     .option("--namespace <name>", "Namespace of the bucket")
     .option("--filter <json>", 'Only documents that match, such as {"age": {"$gt": 30}}')
     .option("--query <text>", "InfluxQL query whose result is exported")
     .option("--db <name>", "Database of the query")
-    .action(async (file: string, given: Omit<ExportGiven, "format">) => {
+    .action(async (file: string, given: Omit<ExportFlags, "format">) => {
       const { runExport } = await import("./run-export.ts");
       const noun = "query" in given ? "rows" : "documents";
-      await runTask(noun, (tally) => runExport(file, { ...given, format }, tally));
+      await runTransferLazily(noun, (tally) => runExport(file, { ...given, format }, tally));
     });
   if (format === "ndjson") return command;
   return command

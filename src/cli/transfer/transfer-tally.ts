@@ -4,12 +4,12 @@
  */
 import { noCheckpoint } from "./checkpoint.ts";
 import type { Checkpoint } from "./checkpoint.ts";
-import { counted } from "./counted.ts";
+import { pluralize } from "./counted.ts";
 
 const SHOWN_MAX = 10;
 const PROGRESS_MS = 250;
 
-export interface Progress {
+export interface ProgressOutput {
   /** Writes the progress line. It is undefined if there is no terminal. */
   readonly write: ((text: string) => void) | undefined;
   readonly now: () => number;
@@ -23,14 +23,14 @@ export class TransferTally {
   readonly checkpoint: Checkpoint;
   readonly #startedAt: number;
   readonly #what: string;
-  readonly #progress: Progress;
+  readonly #progress: ProgressOutput;
   readonly #notes = new Set<string>();
   readonly #refusals: string[] = [];
   #shownAt = 0;
   #share: number | undefined;
 
   /** `what` is the plural noun for the items, such as "documents" or "points". */
-  constructor(what: string, progress: Progress, checkpoint = noCheckpoint) {
+  constructor(what: string, progress: ProgressOutput, checkpoint = noCheckpoint) {
     this.checkpoint = checkpoint;
     this.#startedAt = progress.now();
     this.#what = what;
@@ -75,7 +75,7 @@ export class TransferTally {
     const verb = isDryRun ? "would be written" : "written";
     const skipped = this.skipped === 0 ? "" : `, ${this.skipped} skipped (already there)`;
     const refused = this.refused === 0 ? "" : `, ${this.refused} refused`;
-    const written = counted(this.written, this.#what);
+    const written = pluralize(this.written, this.#what);
     const lines = [`${written} ${verb}${skipped}${refused}`, ...this.#refusals];
     const more = this.refused - this.#refusals.length;
     if (more > 0) lines.push(`… and ${more} more`);
@@ -94,11 +94,11 @@ export class TransferTally {
     const count = this.written + this.skipped;
     const share = this.#share === undefined ? "" : `${Math.floor(this.#share * 100)}%, `;
     const perSecond = Math.round((count * 1000) / (this.#shownAt - this.#startedAt));
-    write(`\r\u001b[K${share}${perSecond}/s, ${counted(count, this.#what)}`);
+    write(`\r\u001b[K${share}${perSecond}/s, ${pluralize(count, this.#what)}`);
   }
 }
 
-export function terminalProgress(): Progress {
+export function terminalProgress(): ProgressOutput {
   const { stderr } = process;
   const write = stderr.isTTY ? (text: string) => void stderr.write(text) : undefined;
   return { write, now: () => performance.now() };

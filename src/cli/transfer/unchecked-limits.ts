@@ -2,8 +2,8 @@
  * Adds a note to a dry run's summary that lists the server limits that the dry run does not check.
  */
 import { isCronosError } from "../../base/errors.ts";
-import { ServerLink } from "./server-link.ts";
-import type { ServerPlace } from "./server-link.ts";
+import { TransferHttpClient } from "./server-link.ts";
+import type { ServerConnectionOptions } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
 /** The target of an import. Without a name, it may be any namespace or database. */
@@ -31,35 +31,41 @@ interface Limit {
   readonly used: number;
 }
 
-interface About {
+interface ServerInfo {
   readonly settings?: Readonly<Record<string, unknown>>;
 }
 
-export function noteUnchecked(tally: TransferTally, rules: readonly string[]): void {
+export function noteUncheckedRules(tally: TransferTally, rules: readonly string[]): void {
   if (rules.length === 0) return;
   tally.note(`Not checked by a dry run, and may refuse data: ${rules.join(", ")}`);
 }
 
 export async function noteUncheckedLimits(
-  place: ServerPlace,
+  place: ServerConnectionOptions,
   scope: QuotaScope,
   tally: TransferTally,
 ): Promise<void> {
-  const link = new ServerLink(place);
-  const found = await answerOf<{ readonly limits?: readonly Limit[] }>(link, "/api/v1/limits");
+  const link = new TransferHttpClient(place);
+  const found = await fetchOptionalJson<{ readonly limits?: readonly Limit[] }>(
+    link,
+    "/api/v1/limits",
+  );
   const applying = (found?.limits ?? []).filter((limit) => applies(limit, scope));
   const named = applying.map(({ kind, name, limit, max, used }) => {
     return `the quota ${limit} of ${kind.slice(0, -1)} ${name} (${used} of ${max} used)`;
   });
-  noteUnchecked(tally, [...named, ...(scope.data === "points" ? await seriesLimits(link) : [])]);
+  noteUncheckedRules(tally, [
+    ...named,
+    ...(scope.data === "points" ? await seriesLimits(link) : []),
+  ]);
 }
 
 /**
  * Returns the configured series limits. The server lists only explicit settings, and 0 means no
  * limit.
  */
-async function seriesLimits(link: ServerLink): Promise<string[]> {
-  const { settings = {} } = (await answerOf<About>(link, "/api/v1/server")) ?? {};
+async function seriesLimits(link: TransferHttpClient): Promise<string[]> {
+  const { settings = {} } = (await fetchOptionalJson<ServerInfo>(link, "/api/v1/server")) ?? {};
   return ["max-series-per-database", "max-values-per-tag"]
     .filter((name) => Number(settings[name]) > 0)
     .map((name) => `--${name} ${String(settings[name])}`);
@@ -73,7 +79,10 @@ function applies({ kind, name, limit }: Limit, scope: QuotaScope): boolean {
 }
 
 /** Fetches JSON. Returns undefined if the server is unreachable or denies access. */
-async function answerOf<Answer>(link: ServerLink, path: string): Promise<Answer | undefined> {
+async function fetchOptionalJson<Answer>(
+  link: TransferHttpClient,
+  path: string,
+): Promise<Answer | undefined> {
   try {
     return JSON.parse(await link.text(path)) as Answer;
   } catch (error) {

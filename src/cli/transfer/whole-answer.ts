@@ -25,7 +25,7 @@ interface Chunk {
 }
 
 /** Merges the chunks into the response that a server without a row limit would return. */
-export function wholeAnswer(text: string, server: string): string {
+export function mergeQueryChunks(text: string, server: string): string {
   const results = new Map<number, Result>();
   for (const line of text.split("\n")) {
     if (line.trim() === "") continue;

@@ -2,11 +2,11 @@
 import { CronosError } from "../../base/errors.ts";
 import { keyU48Max } from "../../base/key.ts";
 import { STRING_BYTES_MAX } from "../../models/keys/key-error.ts";
-import { counted } from "./counted.ts";
-import { KeyCommands } from "./key-commands.ts";
-import { OneAhead } from "./one-ahead.ts";
-import { bytesOfKey, piecesOf, shownKey } from "./redis-keys.ts";
-import type { DatabaseStart, OtherKey, RedisKey } from "./redis-keys.ts";
+import { pluralize } from "./counted.ts";
+import { KeyCommandBuilder } from "./key-commands.ts";
+import { PipelinedSender } from "./one-ahead.ts";
+import { bytesOfKey, splitKeyIntoPieces, keyForMessage } from "./redis-keys.ts";
+import type { DatabaseStart, UnsupportedKey, RedisKey } from "./redis-keys.ts";
 import type { RedisNodes } from "./redis-nodes.ts";
 import { RespError } from "../reply-reader.ts";
 import type { RespCommand } from "./resp-link.ts";
@@ -18,7 +18,7 @@ const PART_BYTES = 256;
 const BATCH_BYTES = 4 * 1024 * 1024;
 
 /** A marker in the stream of keys. `onStored` is called once all earlier keys are stored. */
-export interface KeysMark {
+export interface KeyCheckpointMarker {
   readonly onStored: () => void;
 }
 
@@ -30,7 +30,7 @@ export interface KeyLimits {
 }
 
 /** CronosDB's limits. An operation can write 32 MB, a little of which is row overhead. */
-export const ownLimits: KeyLimits = {
+export const cronosKeyLimits: KeyLimits = {
   stringBytes: STRING_BYTES_MAX,
   writeBytes: 32 * 1024 * 1024 - 4096,
 };
@@ -42,11 +42,11 @@ export interface KeysTarget {
 }
 
 export async function writeKeys(
-  keys: AsyncIterable<RedisKey | OtherKey | KeysMark | DatabaseStart>,
+  keys: AsyncIterable<RedisKey | UnsupportedKey | KeyCheckpointMarker | DatabaseStart>,
   target: KeysTarget,
   tally: TransferTally,
 ): Promise<void> {
-  const ahead = new OneAhead();
+  const ahead = new PipelinedSender();
   const sender = new KeySender(target, tally);
   let batch: RedisKey[] = [];
   let bytes = 0;
@@ -79,11 +79,14 @@ export async function writeKeys(
     if (hasExpired) continue;
     if ("kind" in key) {
       kinds.set(key.kind, (kinds.get(key.kind) ?? 0) + 1);
-      tally.refuse(`Key ${shownKey(key.key)}`, `it is ${key.kind}, which CronosDB does not have`);
+      tally.refuse(
+        `Key ${keyForMessage(key.key)}`,
+        `it is ${key.kind}, which CronosDB does not have`,
+      );
       continue;
     }
     if ((key.expiresAt ?? 0) > keyU48Max) tally.note("Expiry times end with the year 10889");
-    for (const part of piecesOf(key)) {
+    for (const part of splitKeyIntoPieces(key)) {
       // Start a new batch for a continuation piece. After a rate limit the rest of a batch is
       // resent, which must not append elements twice.
       if (part.isMore === true && batch.length > 0) await flush();
@@ -94,13 +97,13 @@ export async function writeKeys(
   }
   await flush();
   await ahead.end();
-  if (expired > 0) tally.note(`Not copied, because it has expired: ${counted(expired, "keys")}`);
+  if (expired > 0) tally.note(`Not copied, because it has expired: ${pluralize(expired, "keys")}`);
   if (sender.unclaimed > 0) {
-    const ids = counted(sender.unclaimed, "pending ids");
+    const ids = pluralize(sender.unclaimed, "pending ids");
     tally.note(`Not copied, because the stream no longer has the entry: ${ids}`);
   }
   for (const [kind, count] of kinds) {
-    tally.note(`Not copied, because it is ${kind}: ${counted(count, "keys")}`);
+    tally.note(`Not copied, because it is ${kind}: ${pluralize(count, "keys")}`);
   }
 }
 
@@ -108,7 +111,7 @@ export async function writeKeys(
 class KeySender {
   readonly #target: KeysTarget;
   readonly #tally: TransferTally;
-  readonly #commands = new KeyCommands();
+  readonly #commands = new KeyCommandBuilder();
   #database = 0;
   /** The number of pending stream entries that XCLAIM did not create. */
   unclaimed = 0;
@@ -148,7 +151,7 @@ class KeySender {
       this.unclaimed += own.filter((reply) => Array.isArray(reply) && reply.length === 0).length;
       const fault = faults[place] ?? own.find((reply) => reply instanceof RespError)?.message;
       this.#isRefused = fault !== undefined;
-      if (fault !== undefined) this.#tally.refuse(`Key ${shownKey(key)}`, fault);
+      if (fault !== undefined) this.#tally.refuse(`Key ${keyForMessage(key)}`, fault);
       // A Redis transaction continues after a failed command, so the key may be partly written.
       const isBegun = isMore || own.some((reply) => reply === "QUEUED");
       if (fault !== undefined && isBegun) incomplete.push(["DEL", key]);
@@ -161,13 +164,13 @@ class KeySender {
 }
 
 function limitFault(piece: RedisKey, { stringBytes, writeBytes }: KeyLimits): string | undefined {
-  // piecesOf() puts a large element into a piece of its own.
+  // splitKeyIntoPieces() puts a large element into a piece of its own.
   const [first] = piece.parts;
   const bytes = bytesOfKey(piece);
   if (first?.kind === "string" && first.value.length > stringBytes) {
     return `its value has ${first.value.length} bytes: expected at most ${stringBytes}`;
   }
   if (bytes <= writeBytes) return undefined;
-  const what = first?.kind === "hash" ? `its field ${shownKey(first.name)}` : "one value";
+  const what = first?.kind === "hash" ? `its field ${keyForMessage(first.name)}` : "one value";
   return `with ${what} it has ${bytes} bytes: expected at most ${writeBytes}`;
 }

@@ -11,7 +11,7 @@ import { Crc64 } from "../../models/keys/rdb/crc64.ts";
 import { RdbOutput } from "../../models/keys/rdb/rdb-output.ts";
 import { rdbTypes } from "../../models/keys/rdb/value-parts.ts";
 import { StreamEncoder } from "./stream-encoder.ts";
-import { piecesOf } from "./redis-keys.ts";
+import { splitKeyIntoPieces } from "./redis-keys.ts";
 import type { DatabaseStart, RedisKey } from "./redis-keys.ts";
 
 const PART_BYTES = 256 * 1024;
@@ -56,7 +56,7 @@ async function* encoded(keys: AsyncIterable<RedisKey | DatabaseStart>): AsyncGen
       open = undefined;
     }
     if ("database" in key) yield [selection(key.database)];
-    else for (const piece of piecesOf(key)) (open ??= new KeyEncoder(piece)).add(piece);
+    else for (const piece of splitKeyIntoPieces(key)) (open ??= new KeyEncoder(piece)).add(piece);
   }
   if (open !== undefined) yield open.finish();
 }

@@ -7,14 +7,14 @@ import { getOrCreate } from "../../base/maps.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
 import { beyondRetention } from "../../models/series/lines/write-report.ts";
-import { autogen, PlannedDatabase, policyOf } from "./planned-database.ts";
-import type { Policy } from "./planned-database.ts";
+import { autogenPolicy, PlannedDatabase, plannedPolicyOf } from "./planned-database.ts";
+import type { PlannedRetentionPolicy } from "./planned-database.ts";
 import type { PointTarget } from "./point-sink.ts";
-import { databases, quotedName, valuesOf } from "./series-schema.ts";
+import { listDatabases, quotedName, queryRows } from "./series-schema.ts";
 import type { FieldKind } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 import type { TransferTally } from "./transfer-tally.ts";
-import { writtenTypes } from "./written-types.ts";
+import { readWrittenFieldTypes } from "./written-types.ts";
 import type { WrittenTypes } from "./written-types.ts";
 
 /** The seconds from the year 1, where shard groups are aligned, to 1970. */
@@ -24,18 +24,18 @@ const ORIGIN_SECONDS = 62_135_596_800;
 export class WriteRules {
   /** False if the user may not read policies or types: the predictions are then incomplete. */
   isComplete = true;
-  readonly #link: ServerLink;
+  readonly #link: TransferHttpClient;
   readonly #databases = new Map<string, PlannedDatabase>();
   #names: readonly string[] | undefined;
 
   /** With `isEmpty`, the server is assumed to have no databases and is not queried. */
-  constructor(link: ServerLink, { isEmpty = false } = {}) {
+  constructor(link: TransferHttpClient, { isEmpty = false } = {}) {
     this.#link = link;
     if (isEmpty) this.#names = [];
   }
 
   /** Adds the database to the plan if it does not exist. Nothing is sent to the server. */
-  async create(name: string, policy = autogen): Promise<void> {
+  async create(name: string, policy = autogenPolicy): Promise<void> {
     if ((await this.#database(name)) !== undefined) return;
     const state = { policies: [policy], defaultPolicy: policy.name };
     this.#databases.set(name, new PlannedDatabase(name, state));
@@ -58,9 +58,9 @@ export class WriteRules {
     if (kind !== "create database") return undefined;
     const { policy } = statement;
     const database = await this.#database(statement.name);
-    const name = policy?.name || autogen.name;
+    const name = policy?.name || autogenPolicy.name;
     if (database === undefined) {
-      const first = policyOf(name, policy?.durationNs, policy?.shardDurationNs);
+      const first = plannedPolicyOf(name, policy?.durationNs, policy?.shardDurationNs);
       await this.create(statement.name, first);
       return [statement];
     }
@@ -82,21 +82,27 @@ export class WriteRules {
     }
     const isStored = database?.measurements?.has(measurement) === true;
     const place = { database: target.database, measurement };
-    const stored = isStored ? await this.#ifAllowed(writtenTypes(this.#link, place)) : new Map();
+    const stored = isStored
+      ? await this.#ifAllowed(readWrittenFieldTypes(this.#link, place))
+      : new Map();
     if (stored === undefined) this.isComplete = false;
-    return new MeasurementRules(measurement, policy ?? { ...autogen, name }, stored ?? new Map());
+    return new MeasurementRules(
+      measurement,
+      policy ?? { ...autogenPolicy, name },
+      stored ?? new Map(),
+    );
   }
 
   async #database(name: string): Promise<PlannedDatabase | undefined> {
-    this.#names ??= (await this.#ifAllowed(databases(this.#link))) ?? [];
+    this.#names ??= (await this.#ifAllowed(listDatabases(this.#link))) ?? [];
     if (this.#databases.has(name) || !this.#names.includes(name)) return this.#databases.get(name);
     const show = async (what: string): Promise<string[][]> => {
-      const rows = valuesOf(this.#link, `SHOW ${what} ON ${quotedName(name)}`);
+      const rows = queryRows(this.#link, `SHOW ${what} ON ${quotedName(name)}`);
       return (await this.#ifAllowed(rows)) ?? [];
     };
     const rows = await show("RETENTION POLICIES");
     const policies = rows.map(([policy = "", duration = "", group = ""]) => {
-      return policyOf(policy, nanosecondsIn(duration), nanosecondsIn(group));
+      return plannedPolicyOf(policy, nanosecondsIn(duration), nanosecondsIn(group));
     });
     const defaultPolicy = rows.find((row) => row[4] === "true")?.[0] ?? "";
     const measurements = new Set((await show("MEASUREMENTS")).map(([each = ""]) => each));
@@ -115,7 +121,7 @@ export class WriteRules {
   }
 }
 
-export const incompleteNote =
+export const incompletePredictionNote =
   "The stored policies, types or points cannot be read, so the input is not compared with them";
 
 /** Converts a duration such as 168h0m0s to nanoseconds. */
@@ -144,7 +150,7 @@ export class MeasurementRules {
   /** The types of fields, by shard group. */
   readonly #groups = new Map<number, Map<string, FieldKind>>();
 
-  constructor(name: string, policy: Policy, stored: WrittenTypes) {
+  constructor(name: string, policy: PlannedRetentionPolicy, stored: WrittenTypes) {
     const kept = Number(policy.durationNs / SECOND_NS);
     this.policy = policy.name;
     const all = [...stored.values()].flatMap(({ spans }) => spans);

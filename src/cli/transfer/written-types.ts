@@ -1,8 +1,8 @@
 /** Reads the types in which a measurement's fields were written, using SHOW FIELD TYPES. */
 import { isCronosError } from "../../base/errors.ts";
-import { ask, quotedName } from "./series-schema.ts";
-import type { FieldKind, MeasurementPlace } from "./series-schema.ts";
-import type { ServerLink } from "./server-link.ts";
+import { runInfluxQuery, quotedName } from "./series-schema.ts";
+import type { FieldKind, MeasurementRef } from "./series-schema.ts";
+import type { TransferHttpClient } from "./server-link.ts";
 
 /** A field's type in a half-open range of Unix seconds. */
 export interface TypeSpan {
@@ -24,13 +24,17 @@ export type WrittenTypes = ReadonlyMap<string, WrittenField>;
  * Returns the types of each field, or undefined if the server, like InfluxDB, lacks SHOW FIELD
  * TYPES.
  */
-export async function writtenTypes(
-  link: ServerLink,
-  { database, measurement }: MeasurementPlace,
+export async function readWrittenFieldTypes(
+  link: TransferHttpClient,
+  { database, measurement }: MeasurementRef,
 ): Promise<WrittenTypes | undefined> {
   const fields = new Map<string, WrittenField>();
   try {
-    const [table] = await ask(link, `SHOW FIELD TYPES FROM ${quotedName(measurement)}`, database);
+    const [table] = await runInfluxQuery(
+      link,
+      `SHOW FIELD TYPES FROM ${quotedName(measurement)}`,
+      database,
+    );
     for (const [name, type, policy, start, end] of table?.values ?? []) {
       const field = fields.get(String(name)) ?? { setKind: undefined, spans: [] };
       fields.set(String(name), field);

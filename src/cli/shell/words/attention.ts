@@ -2,10 +2,15 @@
 import type { WebhookInfo } from "../../../engine/webhooks/webhook.ts";
 import type { LimitReport } from "../../../engine/limits/limits.ts";
 import type { ServerStatus } from "../../../protocols/http/server-control.ts";
-import type { ErrorAnswer, GroupAnswer, ScheduleAnswer, TopicAnswer } from "../answers.ts";
-import { counted, sizeText, spanText } from "../people-text.ts";
+import type {
+  DeadLetterErrorResponse,
+  GroupResponse,
+  ScheduleResponse,
+  TopicResponse,
+} from "../answers.ts";
+import { countWithNoun, sizeText, humanDuration } from "../people-text.ts";
 import { healthText } from "./group-health.ts";
-import { refusalText } from "./limits.ts";
+import { limitRejectionText } from "./limits.ts";
 
 const LATE_MS = 60_000;
 const RECENT_MS = 3_600_000;
@@ -16,44 +21,48 @@ const FULL_SHARE = 0.9;
  * The server state that `status` collects. A field is absent if the user lacks permission or the
  * server cannot provide it.
  */
-export interface Findings {
+export interface StatusFindings {
   readonly readiness: { readonly ready: boolean; readonly reason?: string };
   readonly server?: ServerStatus | undefined;
   readonly nodes?: readonly { readonly name: string; readonly role: string }[] | undefined;
   readonly webhooks?: readonly Pick<WebhookInfo, "topic" | "group" | "status">[] | undefined;
-  readonly topics?: readonly TopicAnswer[] | undefined;
-  readonly groups?: readonly GroupAnswer[] | undefined;
-  readonly schedules?: readonly ScheduleAnswer[] | undefined;
+  readonly topics?: readonly TopicResponse[] | undefined;
+  readonly groups?: readonly GroupResponse[] | undefined;
+  readonly schedules?: readonly ScheduleResponse[] | undefined;
   readonly limits?: readonly LimitReport[] | undefined;
-  readonly errors?: readonly ErrorAnswer[] | undefined;
+  readonly errors?: readonly DeadLetterErrorResponse[] | undefined;
 }
 
 /** Returns one message per problem, the most serious kinds first. */
-export function attentionOf(findings: Findings, now: number): string[] {
+export function findStatusProblems(findings: StatusFindings, now: number): string[] {
   const { groups = [], schedules = [], limits = [], errors = [] } = findings;
-  const lines = [...ofServer(findings), ...blockedSchedules(findings), ...unserved(findings, now)];
-  const ageOf = ({ oldestDueAt = now }: GroupAnswer): number => now - oldestDueAt;
+  const lines = [
+    ...serverProblems(findings),
+    ...blockedSchedules(findings),
+    ...topicsWithoutGroups(findings, now),
+  ];
+  const ageOf = ({ oldestDueAt = now }: GroupResponse): number => now - oldestDueAt;
   const late = groups.filter((group) => ageOf(group) > LATE_MS || waitsForRate(group, now));
   for (const answer of late.sort((a, b) => ageOf(b) - ageOf(a))) {
     const { group, topic, waiting = 0, out = 0 } = answer;
-    const behind = `is ${spanText(ageOf(answer))} behind, with ${counted(waiting + out, "event")}`;
+    const behind = `is ${humanDuration(ageOf(answer))} behind, with ${countWithNoun(waiting + out, "event")}`;
     const why = healthText({ answer }, now);
     lines.push(`Group ${group} of ${topic} ${behind}${why === "" ? "" : `: ${why}`}`);
   }
   for (const { name, topic, paused, nextAt = now } of schedules) {
     if (paused || now - nextAt <= LATE_MS) continue;
-    lines.push(`Schedule ${name} of ${topic} is ${spanText(now - nextAt)} late`);
+    lines.push(`Schedule ${name} of ${topic} is ${humanDuration(now - nextAt)} late`);
   }
   // The rejection count never decreases, so report only limits that are also nearly exhausted now.
   lines.push(
     ...limits
       .filter((each) => each.refused > 0 && each.used >= FULL_SHARE * each.max)
-      .map(refusalText),
+      .map(limitRejectionText),
   );
   for (const { count, topic, pattern, lastAt } of errors) {
     if (now - lastAt > RECENT_MS) continue;
-    const last = `the last ${spanText(now - lastAt)} ago`;
-    lines.push(`${counted(count, "dead letter")} in ${topic}, ${last}: ${pattern}`);
+    const last = `the last ${humanDuration(now - lastAt)} ago`;
+    lines.push(`${countWithNoun(count, "dead letter")} in ${topic}, ${last}: ${pattern}`);
   }
   return lines;
 }
@@ -62,18 +71,25 @@ export function attentionOf(findings: Findings, now: number): string[] {
  * Returns true if the group's rate limit will make its events late, even if they only just became
  * due.
  */
-function waitsForRate({ waiting = 0, nextStartAt = 0 }: GroupAnswer, now: number): boolean {
+function waitsForRate({ waiting = 0, nextStartAt = 0 }: GroupResponse, now: number): boolean {
   return waiting > 0 && nextStartAt - now > LATE_MS;
 }
 
-function ofServer({ readiness, server, nodes = [], webhooks = [] }: Findings): string[] {
+function serverProblems({
+  readiness,
+  server,
+  nodes = [],
+  webhooks = [],
+}: StatusFindings): string[] {
   const lines = readiness.ready ? [] : [`The server is not ready: ${readiness.reason}`];
   const disk = server?.disk;
   if (disk !== undefined && disk.freeBytes < FREE_SHARE_MIN * disk.totalBytes) {
     lines.push(`The disk has only ${sizeText(disk.freeBytes)} free`);
   }
   if (server?.damagedReads !== undefined) {
-    lines.push(`${counted(server.damagedReads, "read")} found damaged rows: see the server's log`);
+    lines.push(
+      `${countWithNoun(server.damagedReads, "read")} found damaged rows: see the server's log`,
+    );
   }
   if (server?.backupFailure !== undefined) lines.push(`Backups fail: ${server.backupFailure}`);
   for (const { name, role } of nodes) if (role === "gone") lines.push(`Node ${name} is gone`);
@@ -84,7 +100,7 @@ function ofServer({ readiness, server, nodes = [], webhooks = [] }: Findings): s
 }
 
 /** Reports schedules that skip runs because a group is not processing the previous run. */
-function blockedSchedules({ schedules = [], groups = [] }: Findings): string[] {
+function blockedSchedules({ schedules = [], groups = [] }: StatusFindings): string[] {
   const stopped = groups.filter(({ paused, waiting = 0, out = 0, memberCount = 0 }) => {
     return waiting > 0 && (paused || memberCount + out === 0);
   });
@@ -103,11 +119,11 @@ function blockedSchedules({ schedules = [], groups = [] }: Findings): string[] {
 /**
  * Reports topics that have due events but no consumer group. The check for late groups misses them.
  */
-function unserved({ topics = [] }: Findings, now: number): string[] {
+function topicsWithoutGroups({ topics = [] }: StatusFindings, now: number): string[] {
   return topics.flatMap(({ topic, groups, waiting = 0, oldestDueAt }) => {
     if (groups !== 0 || oldestDueAt === undefined) return [];
-    const oldest = `the oldest for ${spanText(Math.max(0, now - oldestDueAt))}`;
-    const events = `${counted(waiting, "due event")} waiting, ${oldest}`;
+    const oldest = `the oldest for ${humanDuration(Math.max(0, now - oldestDueAt))}`;
+    const events = `${countWithNoun(waiting, "due event")} waiting, ${oldest}`;
     return [`Topic ${topic} has no group, and ${events}. Start a worker`];
   });
 }

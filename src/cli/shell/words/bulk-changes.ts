@@ -4,14 +4,20 @@
  * continues if the shell exits.
  */
 import type { TaskResponse } from "../answers.ts";
-import type { Arguments, WordAction } from "../arguments.ts";
-import { printOutcome, textIf } from "../columns.ts";
-import { Refusal, wrongUse } from "../failures.ts";
-import { counted, countText, momentText, spanText, timeText } from "../people-text.ts";
-import { Run } from "../session.ts";
-import { polled } from "../waiting.ts";
-import { filterOf } from "./filter.ts";
-import type { Filter } from "./filter.ts";
+import type { ParsedArguments, BuiltinAction } from "../arguments.ts";
+import { printOutcome, formatOptional } from "../columns.ts";
+import { ServerError, usageError } from "../failures.ts";
+import {
+  countWithNoun,
+  countText,
+  absoluteAndRelativeTime,
+  humanDuration,
+  timeText,
+} from "../people-text.ts";
+import { CommandContext } from "../session.ts";
+import { pollUntilComplete } from "../waiting.ts";
+import { eventFilterOf } from "./filter.ts";
+import type { EventFilter } from "./filter.ts";
 import { tasksPath } from "./tasks.ts";
 
 const STOP_MS_MAX = 2000;
@@ -28,7 +34,7 @@ type TaskAction = keyof typeof wording;
 
 interface TaskRequest {
   readonly action: TaskAction;
-  readonly filter: Filter;
+  readonly filter: EventFilter;
   readonly at: number | undefined;
   readonly delayMs: number | undefined;
   readonly perSecond: number | undefined;
@@ -36,21 +42,25 @@ interface TaskRequest {
   readonly asOf?: number;
 }
 
-export const retry: WordAction = (run, given) => change(run, given, "retry");
-export const purge: WordAction = (run, given) => change(run, given, "purge");
-export const cancel: WordAction = (run, given) => change(run, given, "cancel");
-export const move: WordAction = (run, given) => change(run, given, "move");
+export const retry: BuiltinAction = (run, given) => change(run, given, "retry");
+export const purge: BuiltinAction = (run, given) => change(run, given, "purge");
+export const cancel: BuiltinAction = (run, given) => change(run, given, "cancel");
+export const move: BuiltinAction = (run, given) => change(run, given, "move");
 
-async function change(run: Run, given: Arguments, action: TaskAction): Promise<void> {
+async function change(
+  run: CommandContext,
+  given: ParsedArguments,
+  action: TaskAction,
+): Promise<void> {
   let request = requestOf(given, action);
   if (given.has("count") || !run.isSure) {
     const count = await dryRun(run, request);
     if (given.has("count") || count.matched === 0) {
       const { noun } = wording[action];
-      return printOutcome(run, count, `${counted(count.matched, noun)}${idsText(count)}`);
+      return printOutcome(run, count, `${countWithNoun(count.matched, noun)}${idsText(count)}`);
     }
-    await run.confirm(proposalOf(run, request, count));
-    request = heldTo(request, count);
+    await run.confirm(confirmationText(run, request, count));
+    request = limitToConfirmed(request, count);
   }
   const started = await run.post<TaskResponse>(tasksPath, request);
   const stop = `${run.session.wordPrefix}task stop ${started.id}`;
@@ -58,22 +68,25 @@ async function change(run: Run, given: Arguments, action: TaskAction): Promise<v
   if (started.state === "running" && (isLater || request.perSecond !== undefined)) {
     return printOutcome(run, started, `Task ${started.id}. Stop it with: ${stop}`);
   }
-  const task = await ended(run, started).catch((error: unknown) => {
+  const task = await waitForTask(run, started).catch((error: unknown) => {
     run.screen.note(`Task ${started.id} is still running. Stop it with: ${stop}`);
     throw error;
   });
   const { noun, did } = wording[action];
-  const to = action === "move" ? textIf(task.at, (at) => ` to ${momentText(at, run.zone)}`) : "";
-  await printOutcome(run, task, `${did} ${counted(task.matched, noun)}${to}`);
+  const to =
+    action === "move"
+      ? formatOptional(task.at, (at) => ` to ${absoluteAndRelativeTime(at, run.zone)}`)
+      : "";
+  await printOutcome(run, task, `${did} ${countWithNoun(task.matched, noun)}${to}`);
   checkDone(task);
 }
 
-function requestOf(given: Arguments, action: TaskAction): TaskRequest {
-  const filter = filterOf(given);
+function requestOf(given: ParsedArguments, action: TaskAction): TaskRequest {
+  const filter = eventFilterOf(given);
   const at = given.number("at");
   const delayMs = given.number("in");
   if (action === "move" && at === undefined && delayMs === undefined) {
-    throw wrongUse("move needs the new time: at TIME or in DURATION");
+    throw usageError("move needs the new time: at TIME or in DURATION");
   }
   const { topic: _, ...conditions } = filter;
   const isAll = Object.values(conditions).every((value) => value === undefined);
@@ -81,7 +94,7 @@ function requestOf(given: Arguments, action: TaskAction): TaskRequest {
   // topic.
   if (isAll && !given.has("all") && !given.has("count") && action !== "retry") {
     const which = action === "purge" ? "a group" : "an id";
-    throw wrongUse(
+    throw usageError(
       `Specify which events to ${action}: ${which}, a condition such as prefix TEXT, or all`,
     );
   }
@@ -90,15 +103,15 @@ function requestOf(given: Arguments, action: TaskAction): TaskRequest {
   return { action, filter, at, delayMs, perSecond, limit };
 }
 
-async function dryRun(run: Run, request: TaskRequest): Promise<TaskResponse> {
+async function dryRun(run: CommandContext, request: TaskRequest): Promise<TaskResponse> {
   const { action, filter, limit } = request;
   // For other actions the time is the task's start time, which must not delay the dry run.
   const time = action === "move" ? { at: request.at, delayMs: request.delayMs } : {};
   const body = { action, filter, limit, ...time, dryRun: true };
   const started = await run.post<TaskResponse>(tasksPath, body);
-  const task = await ended(run, started).catch(async (error: unknown) => {
+  const task = await waitForTask(run, started).catch(async (error: unknown) => {
     // Stop the dry run, whose count is no longer needed. If that fails too, it finishes on its own.
-    const after = new Run(run.session, AbortSignal.timeout(STOP_MS_MAX));
+    const after = new CommandContext(run.session, AbortSignal.timeout(STOP_MS_MAX));
     await after.post(`${tasksPath}/${started.id}/stop`).catch(() => {});
     throw error;
   });
@@ -110,22 +123,28 @@ async function dryRun(run: Run, request: TaskRequest): Promise<TaskResponse> {
  * Restricts the request to the events that the user confirmed, excluding those that arrived after
  * the count.
  */
-function heldTo(request: TaskRequest, { createdAt, matched }: TaskResponse): TaskRequest {
+function limitToConfirmed(request: TaskRequest, { createdAt, matched }: TaskResponse): TaskRequest {
   return { ...request, asOf: createdAt, limit: matched };
 }
 
-function proposalOf({ zone }: Run, request: TaskRequest, count: TaskResponse): string {
+function confirmationText(
+  { zone }: CommandContext,
+  request: TaskRequest,
+  count: TaskResponse,
+): string {
   const { action, delayMs, perSecond } = request;
   const { noun, will } = wording[action];
   const at = delayMs === undefined ? request.at : Date.now() + delayMs;
-  const when = textIf(at, (time) => {
-    return action === "move" ? ` to ${momentText(time, zone)}` : ` from ${timeText(time, zone)} on`;
+  const when = formatOptional(at, (time) => {
+    return action === "move"
+      ? ` to ${absoluteAndRelativeTime(time, zone)}`
+      : ` from ${timeText(time, zone)} on`;
   });
-  const takes = textIf(
+  const takes = formatOptional(
     perSecond,
-    (pace) => `, in about ${spanText((count.matched / pace) * 1000)}`,
+    (pace) => `, in about ${humanDuration((count.matched / pace) * 1000)}`,
   );
-  return `${counted(count.matched, noun)}${idsText(count)} ${will}${when}${takes}.`;
+  return `${countWithNoun(count.matched, noun)}${idsText(count)} ${will}${when}${takes}.`;
 }
 
 function idsText({ sample, matched }: TaskResponse): string {
@@ -133,10 +152,10 @@ function idsText({ sample, matched }: TaskResponse): string {
   return ids.length === 0 ? "" : ` (${ids.join(", ")}${matched > ids.length ? ", …" : ""})`;
 }
 
-function ended(run: Run, started: TaskResponse): Promise<TaskResponse> {
+function waitForTask(run: CommandContext, started: TaskResponse): Promise<TaskResponse> {
   if (started.state !== "running") return Promise.resolve(started);
   const ask = (): Promise<TaskResponse> => run.get(`${tasksPath}/${started.id}`);
-  return polled(run, ask, ({ state, matched, scanned }) => {
+  return pollUntilComplete(run, ask, ({ state, matched, scanned }) => {
     return state === "running"
       ? `${countText(matched)} of ${countText(scanned)} so far`
       : undefined;
@@ -145,7 +164,7 @@ function ended(run: Run, started: TaskResponse): Promise<TaskResponse> {
 
 function checkDone({ id, state, error }: TaskResponse): void {
   if (state === "done") return;
-  throw new Refusal(
+  throw new ServerError(
     error === undefined ? `Task ${id} is ${state}` : `Task ${id} has failed: ${error}`,
   );
 }

@@ -1,16 +1,16 @@
 /**
  * Converts a command's arguments to the event filter that the server's searches and tasks accept.
  */
-import type { Arguments } from "../arguments.ts";
-import { wrongUse } from "../failures.ts";
-import type { Query } from "../../http-client.ts";
+import type { ParsedArguments } from "../arguments.ts";
+import { usageError } from "../failures.ts";
+import type { QueryParameters } from "../../http-client.ts";
 
 export interface TimeRange {
   readonly from: number | undefined;
   readonly to: number | undefined;
 }
 
-export interface Filter extends TimeRange {
+export interface EventFilter extends TimeRange {
   readonly topic: string | undefined;
   readonly group: string | undefined;
   readonly id: string | undefined;
@@ -21,7 +21,7 @@ export interface Filter extends TimeRange {
   readonly meta: Readonly<Record<string, string>> | undefined;
 }
 
-export function filterOf(given: Arguments): Filter {
+export function eventFilterOf(given: ParsedArguments): EventFilter {
   return {
     topic: given.text("topic"),
     group: given.text("group"),
@@ -31,16 +31,16 @@ export function filterOf(given: Arguments): Filter {
     state: given.text("state"),
     error: given.text("error"),
     meta: given.tags.size === 0 ? undefined : Object.fromEntries(given.tags),
-    ...rangeOf(given),
+    ...timeRangeOf(given),
   };
 }
 
-export function queryOf({ meta = {}, ...rest }: Filter): Query {
+export function filterToQuery({ meta = {}, ...rest }: EventFilter): QueryParameters {
   const tags = Object.entries(meta).map(([name, value]) => [`meta.${name}`, value] as const);
   return { ...rest, ...Object.fromEntries(tags) };
 }
 
-export function rangeOf(given: Arguments): TimeRange {
+export function timeRangeOf(given: ParsedArguments): TimeRange {
   const now = Date.now();
   const next = given.number("next");
   const last = given.number("last");
@@ -48,7 +48,7 @@ export function rangeOf(given: Arguments): TimeRange {
   const from = last === undefined ? (given.number("from") ?? edge) : Math.max(0, now - last);
   const to = next === undefined ? (given.number("to") ?? edge) : now + next;
   if (from !== undefined && to !== undefined && from >= to) {
-    throw wrongUse("The time range is empty: its end must be after its start");
+    throw usageError("The time range is empty: its end must be after its start");
   }
   return { from, to };
 }

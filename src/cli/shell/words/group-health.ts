@@ -1,19 +1,19 @@
 /** Describes the health of a consumer group, as table columns and as a short status text. */
-import type { GroupAnswer } from "../answers.ts";
-import { ageColumn, countColumn, textColumn, textIf } from "../columns.ts";
-import { rateText, spanText } from "../people-text.ts";
+import type { GroupResponse } from "../answers.ts";
+import { ageColumn, countColumn, textColumn, formatOptional } from "../columns.ts";
+import { rateText, humanDuration } from "../people-text.ts";
 import type { Column } from "../table.ts";
 
 /** A group's recent rates, in events per second. */
-export interface Pace {
+export interface GroupRates {
   readonly fired: number;
   readonly acknowledged: number;
   readonly failed: number;
 }
 
 export interface GroupRow {
-  readonly answer: GroupAnswer;
-  readonly pace?: Pace | undefined;
+  readonly answer: GroupResponse;
+  readonly pace?: GroupRates | undefined;
 }
 
 export const groupColumns: readonly Column<GroupRow>[] = [
@@ -21,8 +21,12 @@ export const groupColumns: readonly Column<GroupRow>[] = [
   textColumn("topic", ({ answer }) => answer.topic),
   countColumn("waiting", ({ answer }) => answer.waiting),
   ageColumn("oldest", ({ answer }) => answer.oldestDueAt),
-  { name: "in", shown: ({ pace }) => textIf(pace?.fired, rateText), isRight: true },
-  { name: "done", shown: ({ pace }) => textIf(pace?.acknowledged, rateText), isRight: true },
+  { name: "in", shown: ({ pace }) => formatOptional(pace?.fired, rateText), isRight: true },
+  {
+    name: "done",
+    shown: ({ pace }) => formatOptional(pace?.acknowledged, rateText),
+    isRight: true,
+  },
   countColumn("dead", ({ answer }) => answer.dead),
   countColumn("workers", ({ answer }) => answer.memberCount),
   { name: "", shown: (row) => healthText(row) },
@@ -44,11 +48,11 @@ export function healthText({ answer, pace }: GroupRow, now = Date.now()): string
   // activity.
   if (memberCount === 0 && out === 0 && !pace?.acknowledged) reasons.push("no workers");
   if (nextStartAt !== undefined) {
-    reasons.push(`rate used up, next start in ${spanText(nextStartAt - now)}`);
+    reasons.push(`rate used up, next start in ${humanDuration(nextStartAt - now)}`);
   }
   if (reasons.length > 0) return reasons.join("; ");
   const gain = pace === undefined ? 0 : pace.acknowledged - pace.fired;
-  if (gain > 0) return `caught up in ${spanText((waiting / gain) * 1000)}`;
+  if (gain > 0) return `caught up in ${humanDuration((waiting / gain) * 1000)}`;
   if (gain < 0) return `grows by ${rateText(-gain)}`;
   return members.length > 0 && members.every(({ credits }) => credits === 0)
     ? "workers are full"

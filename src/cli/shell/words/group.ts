@@ -2,20 +2,20 @@
 import type { BlockedKey } from "../../../engine/events/key-order-api.ts";
 import type { Page } from "../../../engine/events/page.ts";
 import type { WebhookInfo } from "../../../engine/webhooks/webhook.ts";
-import type { GroupAnswer } from "../answers.ts";
-import type { Arguments } from "../arguments.ts";
-import { countColumn, printList, textColumn, textIf } from "../columns.ts";
+import type { GroupResponse } from "../answers.ts";
+import type { ParsedArguments } from "../arguments.ts";
+import { countColumn, printList, textColumn, formatOptional } from "../columns.ts";
 import { noneIfUnavailable } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
-import { pagesOf } from "../pages-of.ts";
-import type { Run } from "../session.ts";
-import { pairLines } from "../table.ts";
+import { fetchPages } from "../pages-of.ts";
+import type { CommandContext } from "../session.ts";
+import { formatNameValueLines } from "../table.ts";
 
-export async function group(run: Run, given: Arguments): Promise<void> {
+export async function group(run: CommandContext, given: ParsedArguments): Promise<void> {
   const path = apiPath`topics/${given.needed("topic")}/groups/${given.needed("group")}`;
-  if (run.format === "table") await printSettings(run, await run.get<GroupAnswer>(path));
+  if (run.format === "table") await printSettings(run, await run.get<GroupResponse>(path));
   await printList<BlockedKey>(run, {
-    pages: pagesOf(given, (query) => run.get<Page<BlockedKey>>(`${path}/blocked-keys`, query)),
+    pages: fetchPages(given, (query) => run.get<Page<BlockedKey>>(`${path}/blocked-keys`, query)),
     columns: [
       textColumn("blocked key", (row) => row.key),
       textColumn("dead letter", (row) => row.id),
@@ -25,14 +25,17 @@ export async function group(run: Run, given: Arguments): Promise<void> {
   });
 }
 
-async function printSettings(run: Run, { topic, group: name, limits = {} }: GroupAnswer) {
+async function printSettings(
+  run: CommandContext,
+  { topic, group: name, limits = {} }: GroupResponse,
+) {
   const listing = run.get<{ webhooks: WebhookInfo[] }>(apiPath`webhooks`);
   const { webhooks = [] } = (await listing.catch(noneIfUnavailable)) ?? {};
   const webhook = webhooks.find((each) => each.topic === topic && each.group === name);
   const facts = [
     ["limits", Object.keys(limits).length === 0 ? "none" : JSON.stringify(limits)],
-    ["webhook", textIf(webhook, ({ url, status }) => `${url}, ${status}`)],
+    ["webhook", formatOptional(webhook, ({ url, status }) => `${url}, ${status}`)],
     ["headers", webhook?.headerNames?.join(", ") ?? ""],
   ] as const;
-  await run.screen.print([...pairLines(facts.filter(([, text]) => text !== "")), ""]);
+  await run.screen.print([...formatNameValueLines(facts.filter(([, text]) => text !== "")), ""]);
 }

@@ -5,13 +5,13 @@
 import { limitNames, subjectKinds } from "../../../engine/limits/limit-names.ts";
 import type { LimitName, SubjectKind } from "../../../engine/limits/limit-names.ts";
 import type { LimitReport } from "../../../engine/limits/limits.ts";
-import type { Arguments } from "../arguments.ts";
+import type { ParsedArguments } from "../arguments.ts";
 import { countColumn, printList, printOutcome, textColumn } from "../columns.ts";
-import { wrongUse } from "../failures.ts";
+import { usageError } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
-import { subjectWords } from "../parameters.ts";
+import { limitSubjectKeywords } from "../parameters.ts";
 import { countText, sizeText } from "../people-text.ts";
-import type { Run } from "../session.ts";
+import type { CommandContext } from "../session.ts";
 import type { Column } from "../table.ts";
 
 const example = "limits set user ann requestsPerSecond 100";
@@ -27,11 +27,11 @@ export const limitColumns: readonly Column<LimitReport>[] = [
   countColumn("refused", (row) => row.refused),
 ];
 
-export async function readLimits(run: Run): Promise<readonly LimitReport[]> {
+export async function readLimits(run: CommandContext): Promise<readonly LimitReport[]> {
   return (await askLimits<{ limits: LimitReport[] }>(run, { path: apiPath`limits` })).limits;
 }
 
-export async function limits(run: Run, given: Arguments): Promise<void> {
+export async function limits(run: CommandContext, given: ParsedArguments): Promise<void> {
   const change = given.text("change");
   const word = given.text("kind");
   const name = given.text("name");
@@ -39,14 +39,15 @@ export async function limits(run: Run, given: Arguments): Promise<void> {
     return given.has(limit) ? [[limit, given.number(limit)] as const] : [];
   });
   if ((change === "set") !== values.length > 0) {
-    throw wrongUse(`Limits and their values go with set, as in: ${example}; none removes one`);
+    throw usageError(`Limits and their values go with set, as in: ${example}; none removes one`);
   }
   const own = (await readLimits(run)).filter((each) => {
     return (word ?? wordOf(each.kind)) === wordOf(each.kind) && (name ?? each.name) === each.name;
   });
   if (change === undefined) return printLimits(run, own);
-  const kind = Object.entries(subjectWords).find(([, each]) => each === word)?.[0];
-  if (kind === undefined || name === undefined) throw wrongUse(`Name a subject, as in: ${example}`);
+  const kind = Object.entries(limitSubjectKeywords).find(([, each]) => each === word)?.[0];
+  if (kind === undefined || name === undefined)
+    throw usageError(`Name a subject, as in: ${example}`);
   const path = apiPath`limits/${kind}/${name}`;
   // PUT replaces all limits of the subject, so merge the new values with the existing ones.
   const merged = new Map([...own.map(({ limit, max }) => [limit, max] as const), ...values]);
@@ -61,23 +62,26 @@ export async function limits(run: Run, given: Arguments): Promise<void> {
   return printLimits(run, answer.limits);
 }
 
-export function refusalText({ kind, name, limit, max, refused }: LimitReport): string {
+export function limitRejectionText({ kind, name, limit, max, refused }: LimitReport): string {
   const times = refused === 1 ? "once" : `${countText(refused)} times`;
   const why = `${limit} is ${amountText(limit, max)}`;
   return `The ${subjectKinds[kind]} ${name} was refused ${times}: ${why}`;
 }
 
 /** Sends a request without the session's namespace, because limits are server-wide. */
-function askLimits<Body>(run: Run, request: Parameters<Run["ask"]>[0]): Promise<Body> {
+function askLimits<Body>(
+  run: CommandContext,
+  request: Parameters<CommandContext["ask"]>[0],
+): Promise<Body> {
   return run.ask({ ...request, query: { namespace: undefined } });
 }
 
-function printLimits(run: Run, rows: readonly LimitReport[]): Promise<void> {
+function printLimits(run: CommandContext, rows: readonly LimitReport[]): Promise<void> {
   return printList(run, { pages: [rows], columns: limitColumns, empty: "No limits" });
 }
 
 function wordOf(kind: SubjectKind): string {
-  return subjectWords[kind];
+  return limitSubjectKeywords[kind];
 }
 
 function amountText(limit: LimitName, amount: number): string {

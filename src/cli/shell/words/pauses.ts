@@ -1,14 +1,18 @@
 /** Implements the `pause` and `resume` commands. */
-import type { Arguments, WordAction } from "../arguments.ts";
+import type { ParsedArguments, BuiltinAction } from "../arguments.ts";
 import { printOutcome } from "../columns.ts";
-import { Refusal } from "../failures.ts";
+import { ServerError } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
-import type { Run } from "../session.ts";
+import type { CommandContext } from "../session.ts";
 
-export const pause: WordAction = (run, given) => turn(run, given, "pause");
-export const resume: WordAction = (run, given) => turn(run, given, "resume");
+export const pause: BuiltinAction = (run, given) => setPaused(run, given, "pause");
+export const resume: BuiltinAction = (run, given) => setPaused(run, given, "resume");
 
-async function turn(run: Run, given: Arguments, verb: "pause" | "resume"): Promise<void> {
+async function setPaused(
+  run: CommandContext,
+  given: ParsedArguments,
+  verb: "pause" | "resume",
+): Promise<void> {
   const topic = given.needed("topic");
   const part = given.has("schedule") ? "schedule" : "group";
   const name = given.text(part);
@@ -28,8 +32,8 @@ async function turn(run: Run, given: Arguments, verb: "pause" | "resume"): Promi
  * Throws if the resource does not exist. Status 403 is ignored, because a user may be allowed to
  * pause but not to read.
  */
-async function checkExists(run: Run, path: string): Promise<void> {
+async function checkExists(run: CommandContext, path: string): Promise<void> {
   await run.get(path).catch((error: unknown) => {
-    if (!(error instanceof Refusal && error.status === 403)) throw error;
+    if (!(error instanceof ServerError && error.status === 403)) throw error;
   });
 }

@@ -3,13 +3,13 @@ import { randomUUID } from "node:crypto";
 import { createReadStream } from "node:fs";
 import { addAbortSignal } from "node:stream";
 import { systemErrorCode } from "../../../base/any-realm.ts";
-import type { Arguments } from "../arguments.ts";
+import type { ParsedArguments } from "../arguments.ts";
 import { printOutcome } from "../columns.ts";
-import { wrongUse } from "../failures.ts";
+import { usageError } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
-import { momentText, sizeText } from "../people-text.ts";
-import type { Run } from "../session.ts";
-import { typedAs } from "../tokens.ts";
+import { absoluteAndRelativeTime, sizeText } from "../people-text.ts";
+import type { CommandContext } from "../session.ts";
+import { quoteToken } from "../tokens.ts";
 
 /**
  * The server's payload limit. Checking it here avoids reading a huge file that was named by
@@ -23,12 +23,12 @@ interface Receipt {
   readonly replaced?: string;
 }
 
-export async function publish(run: Run, given: Arguments): Promise<void> {
+export async function publish(run: CommandContext, given: ParsedArguments): Promise<void> {
   const [topic, id = randomUUID()] = [given.needed("topic"), given.text("id")];
-  const payload = await givenPayload(run, given);
+  const payload = await readPayloadArgument(run, given);
   if (payload === undefined) {
-    const example = `publish ${typedAs(topic)} ${typedAs(given.text("id") ?? "a1")} hello`;
-    throw wrongUse(`PAYLOAD is missing, as in: ${example} (PUBLISH in capitals is for channels)`);
+    const example = `publish ${quoteToken(topic)} ${quoteToken(given.text("id") ?? "a1")} hello`;
+    throw usageError(`PAYLOAD is missing, as in: ${example} (PUBLISH in capitals is for channels)`);
   }
   const receipt = await run.ask<Receipt>({
     method: "POST",
@@ -43,7 +43,7 @@ export async function publish(run: Run, given: Arguments): Promise<void> {
       priority: given.number("priority"),
     },
   });
-  const due = `due ${momentText(receipt.at, run.zone)}`;
+  const due = `due ${absoluteAndRelativeTime(receipt.at, run.zone)}`;
   const verb = receipt.replaced === undefined ? "Published" : "Replaced";
   const sentence = receipt.duplicate
     ? `${topic} has ${id} already, ${due}: nothing was stored`
@@ -52,14 +52,17 @@ export async function publish(run: Run, given: Arguments): Promise<void> {
 }
 
 /** The payload that was typed, or the content of `file`. */
-export async function givenPayload(run: Run, given: Arguments): Promise<Buffer | undefined> {
+export async function readPayloadArgument(
+  run: CommandContext,
+  given: ParsedArguments,
+): Promise<Buffer | undefined> {
   const file = given.text("file");
   return file === undefined ? given.bytes("payload") : payloadIn(run, file);
 }
 
-async function payloadIn({ session, signal }: Run, file: string): Promise<Buffer> {
+async function payloadIn({ session, signal }: CommandContext, file: string): Promise<Buffer> {
   if (file === "-" && session.isInputTaken) {
-    throw wrongUse("Standard input has the commands of the shell: name a file");
+    throw usageError("Standard input has the commands of the shell: name a file");
   }
   const source = file === "-" ? session.machine.stdin : createReadStream(file);
   const parts: Buffer[] = [];
@@ -71,10 +74,10 @@ async function payloadIn({ session, signal }: Run, file: string): Promise<Buffer
       if (bytes > PAYLOAD_BYTES_MAX) break;
     }
   } catch (error) {
-    throw wrongUse(`Cannot read ${file}: ${systemErrorCode(error) ?? String(error)}`);
+    throw usageError(`Cannot read ${file}: ${systemErrorCode(error) ?? String(error)}`);
   }
   if (bytes <= PAYLOAD_BYTES_MAX) return Buffer.concat(parts);
-  throw wrongUse(
+  throw usageError(
     `Invalid file ${file}: expected a payload of ${sizeText(PAYLOAD_BYTES_MAX)} at most`,
   );
 }

@@ -1,17 +1,17 @@
 /** Implements the `reload` command, which makes the server reload its settings. */
 import type { ReloadResult } from "../../../protocols/http/server-control.ts";
 import { printOutcome } from "../columns.ts";
-import { Refusal } from "../failures.ts";
+import { ServerError } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
 import { safeLine } from "../safe-text.ts";
-import type { Run } from "../session.ts";
+import type { CommandContext } from "../session.ts";
 
-export async function reload(run: Run): Promise<void> {
+export async function reload(run: CommandContext): Promise<void> {
   const answer = await run.post<ReloadResult>(apiPath`reload`).catch((error: unknown) => {
     // Status 400 means that the server's configuration is invalid, so do not report it as a usage
     // error.
-    if (!(error instanceof Refusal && error.status === 400)) throw error;
-    throw new Refusal(error.message);
+    if (!(error instanceof ServerError && error.status === 400)) throw error;
+    throw new ServerError(error.message);
   });
   const { changed, needRestart } = answer;
   if (run.format === "json" || changed.length + needRestart.length === 0) {

@@ -2,14 +2,14 @@
 import type { Page } from "../../../engine/events/page.ts";
 import type { BatchChild, BatchInfo, EventResult } from "../../../engine/events/results-api.ts";
 import { isUnfinished } from "../../../models/events/changes/event-state.ts";
-import type { Arguments } from "../arguments.ts";
+import type { ParsedArguments } from "../arguments.ts";
 import { countColumn, printList, textColumn } from "../columns.ts";
 import { apiPath } from "../http-link.ts";
-import { pagesOf } from "../pages-of.ts";
+import { fetchPages } from "../pages-of.ts";
 import { countText } from "../people-text.ts";
 import { safeLine } from "../safe-text.ts";
-import type { Run } from "../session.ts";
-import { pairLines } from "../table.ts";
+import type { CommandContext } from "../session.ts";
+import { formatNameValueLines } from "../table.ts";
 
 /**
  * The maximum wait of one long poll. It is below the response timeout of the shell and of many
@@ -19,7 +19,7 @@ const POLL_MS_MAX = 25_000;
 
 const resultFields = ["state", "result", "progress", "error", "stack"] as const;
 
-export async function result(run: Run, given: Arguments): Promise<void> {
+export async function result(run: CommandContext, given: ParsedArguments): Promise<void> {
   const path = apiPath`topics/${given.needed("topic")}/events/${given.needed("id")}/result`;
   const end = Date.now() + (given.number("wait") ?? 0);
   let found = await run.get<EventResult>(path);
@@ -30,13 +30,13 @@ export async function result(run: Run, given: Arguments): Promise<void> {
   }
   if (run.format === "table") {
     const facts = resultFields.map((name) => [name, found[name] ?? ""] as const);
-    return run.screen.print(pairLines(facts.filter(([, text]) => text !== "")));
+    return run.screen.print(formatNameValueLines(facts.filter(([, text]) => text !== "")));
   }
   const columns = resultFields.map((name) => textColumn<EventResult>(name, (row) => row[name]));
   return printList(run, { pages: [[found]], columns, empty: "" });
 }
 
-export async function batch(run: Run, given: Arguments): Promise<void> {
+export async function batch(run: CommandContext, given: ParsedArguments): Promise<void> {
   const path = apiPath`batches/${given.needed("batch")}`;
   const info = await run.get<BatchInfo>(path);
   if (given.has("count")) {
@@ -45,18 +45,18 @@ export async function batch(run: Run, given: Arguments): Promise<void> {
     return printList(run, { pages: [[info]], columns, empty: "" });
   }
   if (run.format === "table") {
-    const line = `${batchText(info)}; the join is ${info.join.id} in ${info.join.topic}`;
+    const line = `${batchProgressText(info)}; the join is ${info.join.id} in ${info.join.topic}`;
     await run.screen.print([safeLine(line)], "bold");
   }
   const names = ["topic", "id", "state", "result", "error"] as const;
   return printList<BatchChild>(run, {
-    pages: pagesOf(given, (query) => run.get<Page<BatchChild>>(`${path}/children`, query)),
+    pages: fetchPages(given, (query) => run.get<Page<BatchChild>>(`${path}/children`, query)),
     columns: names.map((name) => textColumn(name, (row) => row[name])),
     empty: "No children",
   });
 }
 
-export function batchText({ total, done, dead, cancelled }: BatchInfo): string {
+export function batchProgressText({ total, done, dead, cancelled }: BatchInfo): string {
   const others = `${countText(dead)} dead, ${countText(cancelled)} cancelled`;
   return `${countText(done)} of ${countText(total)} done, ${others}`;
 }

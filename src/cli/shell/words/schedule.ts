@@ -1,25 +1,25 @@
 /** Implements the `schedule` command, which creates or replaces a recurring schedule. */
-import type { ScheduleAnswer } from "../answers.ts";
-import type { Arguments } from "../arguments.ts";
-import { printOutcome, textIf } from "../columns.ts";
+import type { ScheduleResponse } from "../answers.ts";
+import type { ParsedArguments } from "../arguments.ts";
+import { printOutcome, formatOptional } from "../columns.ts";
 import { noneIfUnavailable } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
-import { momentText } from "../people-text.ts";
-import type { Run } from "../session.ts";
+import { absoluteAndRelativeTime } from "../people-text.ts";
+import type { CommandContext } from "../session.ts";
 import { readSchedules } from "./lists.ts";
-import { givenPayload } from "./publish.ts";
+import { readPayloadArgument } from "./publish.ts";
 
-export async function schedule(run: Run, given: Arguments): Promise<void> {
+export async function schedule(run: CommandContext, given: ParsedArguments): Promise<void> {
   const topic = given.needed("topic");
   const name = given.needed("schedule");
   // The default payload is `null`, because typed jobs and workflows require JSON.
-  const payload = (await givenPayload(run, given)) ?? Buffer.from("null");
+  const payload = (await readPayloadArgument(run, given)) ?? Buffer.from("null");
   const existing = await readSchedules(run, topic).catch(noneIfUnavailable);
   const old = existing?.find((each) => each.name === name);
   if (old !== undefined) {
     await run.confirm(`The schedule ${name} of ${topic} (${old.cron}) will be replaced.`);
   }
-  const stored = await run.ask<ScheduleAnswer>({
+  const stored = await run.ask<ScheduleResponse>({
     method: "PUT",
     path: apiPath`topics/${topic}/schedules/${name}`,
     body: {
@@ -33,7 +33,10 @@ export async function schedule(run: Run, given: Arguments): Promise<void> {
       overlap: given.text("overlap"),
     },
   });
-  const next = textIf(stored.nextAt, (time) => `, next run ${momentText(time, run.zone)}`);
+  const next = formatOptional(
+    stored.nextAt,
+    (time) => `, next run ${absoluteAndRelativeTime(time, run.zone)}`,
+  );
   const when = `${stored.cron} in ${stored.timeZone}${stored.paused ? ", paused" : next}`;
   await printOutcome(run, stored, `Scheduled ${name} of ${topic}: ${when}`);
 }

@@ -1,6 +1,11 @@
 /** Implements the `pending`, `find` and `dead` commands, which fetch their results page by page. */
-import type { DeadLetterAnswer, ErrorAnswer, EventAnswer, SearchAnswer } from "../answers.ts";
-import type { Arguments } from "../arguments.ts";
+import type {
+  DeadLetterResponse,
+  DeadLetterErrorResponse,
+  EventResponse,
+  SearchResponse,
+} from "../answers.ts";
+import type { ParsedArguments } from "../arguments.ts";
 import {
   countColumn,
   payloadText,
@@ -9,21 +14,21 @@ import {
   textColumn,
   timeColumn,
 } from "../columns.ts";
-import { wrongUse } from "../failures.ts";
+import { usageError } from "../failures.ts";
 import { apiPath } from "../http-link.ts";
-import type { Query } from "../../http-client.ts";
-import { counted } from "../people-text.ts";
-import type { Run } from "../session.ts";
+import type { QueryParameters } from "../../http-client.ts";
+import { countWithNoun } from "../people-text.ts";
+import type { CommandContext } from "../session.ts";
 import type { Column } from "../table.ts";
-import { polled, whileCounting } from "../waiting.ts";
-import { filterOf, queryOf } from "./filter.ts";
+import { pollUntilComplete, countingProgressText } from "../waiting.ts";
+import { eventFilterOf, filterToQuery } from "./filter.ts";
 
-const ROWS_FOR_PEOPLE = 100;
-const ROWS_FOR_PROGRAMS = 1000;
+const TABLE_PAGE_ROWS = 100;
+const PIPED_PAGE_ROWS = 1000;
 /** The number of payload bytes to fetch for a table, which is more than one line can show. */
 const PAYLOAD_BYTES_MAX = 400;
 
-const eventColumns: readonly Column<EventAnswer>[] = [
+const eventColumns: readonly Column<EventResponse>[] = [
   textColumn("topic", (row) => row.topic),
   textColumn("id", (row) => row.id),
   timeColumn("due", (row) => row.dueAt),
@@ -32,27 +37,27 @@ const eventColumns: readonly Column<EventAnswer>[] = [
   { name: "payload", value: payloadText, shown: shownPayload },
 ];
 
-export function pending(run: Run, given: Arguments): Promise<void> {
-  return printList<EventAnswer>(run, {
+export function pending(run: CommandContext, given: ParsedArguments): Promise<void> {
+  return printList<EventResponse>(run, {
     pages: search(run, given, { path: apiPath`events`, query: { state: "pending" } }),
     columns: withoutKnown(run, given, eventColumns).filter(({ name }) => name !== "state"),
     empty: "No pending events",
   });
 }
 
-export function find(run: Run, given: Arguments): Promise<void> {
-  return printList<EventAnswer>(run, {
+export function find(run: CommandContext, given: ParsedArguments): Promise<void> {
+  return printList<EventResponse>(run, {
     pages: search(run, given, { path: apiPath`events` }),
     columns: withoutKnown(run, given, eventColumns),
     empty: "No such events",
   });
 }
 
-export function dead(run: Run, given: Arguments): Promise<void> {
+export function dead(run: CommandContext, given: ParsedArguments): Promise<void> {
   if (given.has("by")) return deadByError(run, given);
-  return printList<DeadLetterAnswer>(run, {
+  return printList<DeadLetterResponse>(run, {
     pages: search(run, given, { path: apiPath`dead-letters` }),
-    columns: withoutKnown<DeadLetterAnswer>(run, given, [
+    columns: withoutKnown<DeadLetterResponse>(run, given, [
       textColumn("topic", (row) => row.topic),
       textColumn("group", (row) => row.group),
       textColumn("id", (row) => row.id),
@@ -64,18 +69,18 @@ export function dead(run: Run, given: Arguments): Promise<void> {
   });
 }
 
-async function deadByError(run: Run, given: Arguments): Promise<void> {
+async function deadByError(run: CommandContext, given: ParsedArguments): Promise<void> {
   const taken = ["topic", "group", "by", "limit", "json", "yes"];
   const other = [...given.values.keys(), ...given.tags.keys()].find((name) => {
     return !taken.includes(name) || given.tags.has(name);
   });
   if (other !== undefined)
-    throw wrongUse(`by error counts a whole topic or group: leave out ${other}`);
+    throw usageError(`by error counts a whole topic or group: leave out ${other}`);
   const scope = { topic: given.text("topic"), group: given.text("group") };
-  const errors = await readErrors(run, scope);
-  await printList<ErrorAnswer>(run, {
+  const errors = await readDeadLetterErrors(run, scope);
+  await printList<DeadLetterErrorResponse>(run, {
     pages: [errors.slice(0, given.number("limit"))],
-    columns: withoutKnown<ErrorAnswer>(run, given, [
+    columns: withoutKnown<DeadLetterErrorResponse>(run, given, [
       countColumn("count", (row) => row.count),
       textColumn("topic", (row) => row.topic),
       textColumn("group", (row) => row.group),
@@ -87,11 +92,14 @@ async function deadByError(run: Run, given: Arguments): Promise<void> {
   });
 }
 
-export async function readErrors(run: Run, scope: Query = {}): Promise<readonly ErrorAnswer[]> {
-  const ask = (): Promise<{ errors: ErrorAnswer[]; complete: boolean }> => {
+export async function readDeadLetterErrors(
+  run: CommandContext,
+  scope: QueryParameters = {},
+): Promise<readonly DeadLetterErrorResponse[]> {
+  const ask = (): Promise<{ errors: DeadLetterErrorResponse[]; complete: boolean }> => {
     return run.get(apiPath`dead-letters/errors`, scope);
   };
-  return (await polled(run, ask, whileCounting)).errors;
+  return (await pollUntilComplete(run, ask, countingProgressText)).errors;
 }
 
 /**
@@ -99,8 +107,8 @@ export async function readErrors(run: Run, scope: Query = {}): Promise<readonly 
  * keep all columns.
  */
 function withoutKnown<Row>(
-  { format }: Run,
-  given: Arguments,
+  { format }: CommandContext,
+  given: ParsedArguments,
   columns: readonly Column<Row>[],
 ): readonly Column<Row>[] {
   if (format !== "table") return columns;
@@ -108,13 +116,13 @@ function withoutKnown<Row>(
 }
 
 async function* search<Item>(
-  run: Run,
-  given: Arguments,
-  { path, query }: { readonly path: string; readonly query?: Query },
+  run: CommandContext,
+  given: ParsedArguments,
+  { path, query }: { readonly path: string; readonly query?: QueryParameters },
 ): AsyncGenerator<readonly Item[]> {
   const isForPeople = run.format === "table";
   const asked = {
-    ...queryOf(filterOf(given)),
+    ...filterToQuery(eventFilterOf(given)),
     ...query,
     order: given.text("order"),
     payloadBytesMax: isForPeople && !run.isExpanded ? PAYLOAD_BYTES_MAX : undefined,
@@ -123,18 +131,18 @@ async function* search<Item>(
   let scanned = 0;
   let after: string | undefined;
   do {
-    const limit = Math.min(left, isForPeople ? ROWS_FOR_PEOPLE : ROWS_FOR_PROGRAMS);
-    const page: SearchAnswer<Item> = await run.get(path, { ...asked, limit, after });
+    const limit = Math.min(left, isForPeople ? TABLE_PAGE_ROWS : PIPED_PAGE_ROWS);
+    const page: SearchResponse<Item> = await run.get(path, { ...asked, limit, after });
     yield page.items;
     left -= page.items.length;
     scanned += page.scanned;
     after = page.next;
     if (after !== undefined && page.items.length < limit)
-      run.screen.progress(`Looked at ${counted(scanned, "event")}`);
+      run.screen.progress(`Looked at ${countWithNoun(scanned, "event")}`);
   } while (after !== undefined && left > 0);
 }
 
-function shownPayload(event: EventAnswer): string {
+function shownPayload(event: EventResponse): string {
   const { payload, payloadBase64 = "", payloadBytes = 0 } = event;
   const bytes = Buffer.byteLength(
     payload ?? payloadBase64,

@@ -1,6 +1,6 @@
 /** Implements the commands that list, show, stop, pause and resume bulk administration tasks. */
 import type { TaskResponse } from "../answers.ts";
-import type { Arguments, WordAction } from "../arguments.ts";
+import type { ParsedArguments, BuiltinAction } from "../arguments.ts";
 import {
   countColumn,
   printList,
@@ -10,20 +10,20 @@ import {
   timeColumn,
 } from "../columns.ts";
 import { apiPath } from "../http-link.ts";
-import { counted, timeText } from "../people-text.ts";
-import type { Run } from "../session.ts";
+import { countWithNoun, timeText } from "../people-text.ts";
+import type { CommandContext } from "../session.ts";
 import type { Column } from "../table.ts";
-import type { Zone } from "../zone.ts";
+import type { ShellTimeZone } from "../zone.ts";
 
 /** The former name of /api/v1/tasks. The shell uses it because 0.2.0 servers have no other. */
 export const tasksPath = apiPath`jobs`;
 
-export const tasks: WordAction = (run) => listTasks(run, "task");
-export const task: WordAction = (run, given) => manageTask(run, given, "task");
+export const tasks: BuiltinAction = (run) => listTasks(run, "task");
+export const task: BuiltinAction = (run, given) => manageTask(run, given, "task");
 
 // The former command names keep their column name, which scripts read in CSV output.
-export const jobs: WordAction = (run) => listTasks(run, "job");
-export const job: WordAction = (run, given) => manageTask(run, given, "job");
+export const jobs: BuiltinAction = (run) => listTasks(run, "job");
+export const job: BuiltinAction = (run, given) => manageTask(run, given, "job");
 
 function taskColumns(idColumn: string): readonly Column<TaskResponse>[] {
   return [
@@ -38,16 +38,20 @@ function taskColumns(idColumn: string): readonly Column<TaskResponse>[] {
   ];
 }
 
-export async function readTasks(run: Run): Promise<readonly TaskResponse[]> {
+export async function readTasks(run: CommandContext): Promise<readonly TaskResponse[]> {
   return (await run.get<{ jobs: TaskResponse[] }>(tasksPath)).jobs;
 }
 
-async function listTasks(run: Run, idColumn: string): Promise<void> {
+async function listTasks(run: CommandContext, idColumn: string): Promise<void> {
   const columns = taskColumns(idColumn);
   await printList(run, { pages: [await readTasks(run)], columns, empty: "No tasks" });
 }
 
-async function manageTask(run: Run, given: Arguments, idColumn: string): Promise<void> {
+async function manageTask(
+  run: CommandContext,
+  given: ParsedArguments,
+  idColumn: string,
+): Promise<void> {
   const id = given.number("task") ?? 0;
   const action = given.text("action");
   if (action === undefined) {
@@ -55,12 +59,15 @@ async function manageTask(run: Run, given: Arguments, idColumn: string): Promise
     return printList(run, { pages: [[answer]], columns: taskColumns(idColumn), empty: "" });
   }
   const answer = await run.post<TaskResponse>(`${tasksPath}/${id}/${action}`);
-  const changed = counted(answer.matched, answer.action === "delete-keys" ? "key" : "event");
+  const changed = countWithNoun(answer.matched, answer.action === "delete-keys" ? "key" : "event");
   await printOutcome(run, answer, `Task ${id} is ${answer.state}, and has changed ${changed}`);
 }
 
 /** Formats a task's time and filter in the shell's argument syntax. */
-function detailsOf({ filter: { topic: _, ...conditions }, at }: TaskResponse, zone: Zone): string {
+function detailsOf(
+  { filter: { topic: _, ...conditions }, at }: TaskResponse,
+  zone: ShellTimeZone,
+): string {
   const parts = Object.entries({ at, ...conditions }).flatMap(([name, value]) => {
     if (typeof value === "number") return [`${name} ${timeText(value, zone)}`];
     if (typeof value === "string") return [`${name} ${value}`];

@@ -1,11 +1,11 @@
 /** Implements the `timeline` command, which prints a histogram of events by due time. */
-import type { Arguments } from "../arguments.ts";
+import type { ParsedArguments } from "../arguments.ts";
 import { countColumn, printList, timeColumn } from "../columns.ts";
 import { apiPath } from "../http-link.ts";
-import { spanText } from "../people-text.ts";
-import type { Run } from "../session.ts";
-import { polled, whileCounting } from "../waiting.ts";
-import { rangeOf } from "./filter.ts";
+import { humanDuration } from "../people-text.ts";
+import type { CommandContext } from "../session.ts";
+import { pollUntilComplete, countingProgressText } from "../waiting.ts";
+import { timeRangeOf } from "./filter.ts";
 
 const BINS = 20;
 const BAR_WIDTH = 20;
@@ -23,7 +23,7 @@ interface TimelinePage {
   readonly complete: boolean;
 }
 
-export async function timeline(run: Run, given: Arguments): Promise<void> {
+export async function timeline(run: CommandContext, given: ParsedArguments): Promise<void> {
   const bins = await readBins(run, given);
   const most = Math.max(1, ...bins.map((bin) => counts.reduce((sum, name) => sum + bin[name], 0)));
   const bar = (bin: Bin): string => {
@@ -34,7 +34,7 @@ export async function timeline(run: Run, given: Arguments): Promise<void> {
   const now = Date.now();
   const to = timeColumn<Bin>("to", (bin) => bin.to);
   const span = (bin: Bin): string => {
-    return (bin.from <= now && now < bin.to ? "now, " : "") + spanText(bin.to - bin.from);
+    return (bin.from <= now && now < bin.to ? "now, " : "") + humanDuration(bin.to - bin.from);
   };
   await printList<Bin>(run, {
     pages: [bins],
@@ -48,8 +48,8 @@ export async function timeline(run: Run, given: Arguments): Promise<void> {
   });
 }
 
-async function readBins(run: Run, given: Arguments): Promise<readonly Bin[]> {
-  const { from, to } = rangeOf(given);
+async function readBins(run: CommandContext, given: ParsedArguments): Promise<readonly Bin[]> {
+  const { from, to } = timeRangeOf(given);
   const query = {
     topic: given.text("topic"),
     from,
@@ -60,10 +60,10 @@ async function readBins(run: Run, given: Arguments): Promise<readonly Bin[]> {
     limit: TOPICS_PER_PAGE,
   };
   const ask = (more: object): Promise<TimelinePage> => {
-    return polled(
+    return pollUntilComplete(
       run,
       () => run.get<TimelinePage>(apiPath`timeline`, { ...query, ...more }),
-      whileCounting,
+      countingProgressText,
     );
   };
   const first = await ask({});

@@ -4,17 +4,17 @@
  * on the screen with their age. With piped output, it takes two samples and prints the groups once.
  */
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Backlog, GroupAnswer, TopicAnswer } from "../answers.ts";
-import type { Arguments } from "../arguments.ts";
+import type { Backlog, GroupResponse, TopicResponse } from "../answers.ts";
+import type { ParsedArguments } from "../arguments.ts";
 import { printList } from "../columns.ts";
-import { wrongUse } from "../failures.ts";
-import { counted, spanText, timeText } from "../people-text.ts";
-import type { Style } from "../screen.ts";
-import { Run } from "../session.ts";
+import { usageError } from "../failures.ts";
+import { countWithNoun, humanDuration, timeText } from "../people-text.ts";
+import type { TextStyle } from "../screen.ts";
+import { CommandContext } from "../session.ts";
 import { Table } from "../table.ts";
-import { isAway, untilInterrupted } from "../waiting.ts";
+import { isServerUnavailable, untilInterrupted } from "../waiting.ts";
 import { groupColumns } from "./group-health.ts";
-import type { GroupRow, Pace } from "./group-health.ts";
+import type { GroupRow, GroupRates } from "./group-health.ts";
 import { readGroups, readTopics, topicColumns } from "./lists.ts";
 import { backlogText } from "./status.ts";
 
@@ -22,27 +22,27 @@ const EVERY_MS = 2000;
 const EVERY_MS_MIN = 100;
 const EVERY_MS_MAX = 3_600_000;
 
-interface Look {
+interface Sample {
   readonly time: number;
-  readonly topics: readonly TopicAnswer[];
-  readonly groups: readonly GroupAnswer[];
+  readonly topics: readonly TopicResponse[];
+  readonly groups: readonly GroupResponse[];
 }
 
-type Line = readonly [text: string, style?: Style];
+type Line = readonly [text: string, style?: TextStyle];
 
-export async function top(run: Run, given: Arguments): Promise<void> {
+export async function top(run: CommandContext, given: ParsedArguments): Promise<void> {
   const everyMs = given.number("every") ?? EVERY_MS;
   if (everyMs < EVERY_MS_MIN || everyMs > EVERY_MS_MAX) {
-    throw wrongUse(`Invalid every ${spanText(everyMs)}: expected 100ms to 1h`);
+    throw usageError(`Invalid every ${humanDuration(everyMs)}: expected 100ms to 1h`);
   }
   const topic = given.text("topic");
-  const first = await look(run, topic);
+  const first = await takeSample(run, topic);
   if (run.screen.hasPerson && run.format === "table") {
     return untilInterrupted(run, follow(run, first, { topic, everyMs }));
   }
   await sleep(everyMs, undefined, { signal: run.signal });
   await printList<GroupRow>(run, {
-    pages: [rowsOf(await look(run, topic), first)],
+    pages: [rowsOf(await takeSample(run, topic), first)],
     columns: groupColumns,
     jsonOf: ({ answer, pace }) => ({ ...answer, perSecond: pace }),
     empty: "No groups",
@@ -50,14 +50,14 @@ export async function top(run: Run, given: Arguments): Promise<void> {
 }
 
 async function follow(
-  run: Run,
-  first: Look,
+  run: CommandContext,
+  first: Sample,
   { topic, everyMs }: { readonly topic: string | undefined; readonly everyMs: number },
 ): Promise<void> {
   const ending = new AbortController();
   const signal = AbortSignal.any([run.signal, ending.signal]);
   const keys = untilQuit(run, signal).finally(() => ending.abort());
-  let before: Look | undefined;
+  let before: Sample | undefined;
   let last = first;
   let fault: string | undefined;
   try {
@@ -65,9 +65,13 @@ async function follow(
       run.screen.paint([headOf(run, last, fault), ...bodyOf(run, last, before)]);
       await sleep(everyMs, undefined, { signal });
       try {
-        [before, last, fault] = [last, await look(new Run(run.session, signal), topic), undefined];
+        [before, last, fault] = [
+          last,
+          await takeSample(new CommandContext(run.session, signal), topic),
+          undefined,
+        ];
       } catch (error) {
-        if (!isAway(error)) throw error;
+        if (!isServerUnavailable(error)) throw error;
         fault = error.message;
       }
     }
@@ -79,32 +83,38 @@ async function follow(
   }
 }
 
-async function untilQuit({ session }: Run, signal: AbortSignal): Promise<void> {
+async function untilQuit({ session }: CommandContext, signal: AbortSignal): Promise<void> {
   for (;;) {
     const key = await session.keyboard.key(signal).catch(() => undefined);
     if (key === undefined || key === "q" || key === "escape") return;
   }
 }
 
-async function look(run: Run, topic: string | undefined): Promise<Look> {
+async function takeSample(run: CommandContext, topic: string | undefined): Promise<Sample> {
   const [topics, groups] = await Promise.all([readTopics(run), readGroups(run, topic)]);
   const own = topics.filter((each) => topic === undefined || each.topic === topic);
   return { time: Date.now(), topics: own, groups };
 }
 
-function headOf({ session, zone }: Run, { time }: Look, fault: string | undefined): Line {
-  if (fault !== undefined) return [`${spanText(Date.now() - time)} old. ${fault}`, "red"];
+function headOf(
+  { session, zone }: CommandContext,
+  { time }: Sample,
+  fault: string | undefined,
+): Line {
+  if (fault !== undefined) return [`${humanDuration(Date.now() - time)} old. ${fault}`, "red"];
   return [`${session.link.url.host} at ${timeText(time, zone)}; q ends it`, "dim"];
 }
 
-function bodyOf(run: Run, last: Look, before: Look | undefined): Line[] {
+function bodyOf(run: CommandContext, last: Sample, before: Sample | undefined): Line[] {
   const sums = backlogText(last.topics);
   // Reserve six rows: the title, the totals, and a blank line and a header for each table.
   const room = Math.max(2, run.screen.rows - 6);
   const groups = rowsOf(last, before).slice(0, Math.max(room - last.topics.length, room >> 1));
   const topics = last.topics.toSorted(byOldest).slice(0, room - groups.length);
   return [
-    [`${counted(last.topics.length, "topic")}, ${counted(last.groups.length, "group")}: ${sums}`],
+    [
+      `${countWithNoun(last.topics.length, "topic")}, ${countWithNoun(last.groups.length, "group")}: ${sums}`,
+    ],
     ...linesOf(new Table(run, groupColumns), groups),
     ...linesOf(new Table(run, topicColumns), topics),
   ];
@@ -115,7 +125,7 @@ function linesOf<Row>(table: Table<Row>, rows: readonly Row[]): Line[] {
   return rows.length === 0 ? [] : [[""], [table.header(), "bold"], ...lines];
 }
 
-function rowsOf(last: Look, before: Look | undefined): GroupRow[] {
+function rowsOf(last: Sample, before: Sample | undefined): GroupRow[] {
   const now = totalsOf(last);
   const then = before && totalsOf(before);
   const seconds = Math.max(1, last.time - (before?.time ?? 0)) / 1000;
@@ -124,7 +134,8 @@ function rowsOf(last: Look, before: Look | undefined): GroupRow[] {
     const earlier = then?.get(keyOf(answer));
     if (total === undefined || earlier === undefined) return { answer };
     // The totals are reset when the server restarts, so the difference can be negative.
-    const rate = (name: keyof Pace): number => Math.max(0, total[name] - earlier[name]) / seconds;
+    const rate = (name: keyof GroupRates): number =>
+      Math.max(0, total[name] - earlier[name]) / seconds;
     const pace = {
       fired: rate("fired"),
       acknowledged: rate("acknowledged"),
@@ -134,7 +145,7 @@ function rowsOf(last: Look, before: Look | undefined): GroupRow[] {
   });
 }
 
-function totalsOf({ topics, groups }: Look): Map<string, Pace> {
+function totalsOf({ topics, groups }: Sample): Map<string, GroupRates> {
   const firedIn = new Map(topics.map(({ topic, fired = 0 }) => [topic, fired]));
   return new Map(
     groups.map((group) => {
@@ -144,7 +155,7 @@ function totalsOf({ topics, groups }: Look): Map<string, Pace> {
   );
 }
 
-function keyOf({ topic, group }: GroupAnswer): string {
+function keyOf({ topic, group }: GroupResponse): string {
   return JSON.stringify([topic, group]);
 }
 
