@@ -130,7 +130,7 @@ export type BinaryOperator =
   | ">"
   | ">=";
 
-export interface Binary {
+export interface BinaryExpression {
   readonly kind: "binary";
   readonly operator: BinaryOperator;
   readonly left: Expression;
@@ -138,19 +138,19 @@ export interface Binary {
 }
 
 /** An expression in parentheses. */
-export interface Parens {
+export interface ParenExpression {
   readonly kind: "parens";
   readonly inner: Expression;
 }
 
 /** The expression `NOT condition`. */
-export interface Not {
+export interface NotExpression {
   readonly kind: "not";
   readonly inner: Expression;
 }
 
 /** The expression `operand [NOT] IN (literal, …)`. */
-export interface In {
+export interface InExpression {
   readonly kind: "in";
   readonly operand: Expression;
   readonly items: readonly Expression[];
@@ -158,7 +158,7 @@ export interface In {
 }
 
 /** The expression `operand [NOT] BETWEEN low AND high`. Both bounds are inclusive. */
-export interface Between {
+export interface BetweenExpression {
   readonly kind: "between";
   readonly operand: Expression;
   readonly low: Expression;
@@ -173,11 +173,11 @@ export type Expression =
   | Call
   | Distinct
   | Wildcard
-  | Binary
-  | Parens
-  | Not
-  | In
-  | Between;
+  | BinaryExpression
+  | ParenExpression
+  | NotExpression
+  | InExpression
+  | BetweenExpression;
 
 /** A source of the form db.rp.name. Omitted parts are "". Either `name` or `regex` is set. */
 export interface Measurement {
@@ -250,7 +250,7 @@ export type Fill =
  * The destination of INTO. `isSameName` stands for INTO db.rp.:MEASUREMENT, where `name` is "".
  * `splitBy` is the tag of INTO name.[tag], which writes one measurement per tag value.
  */
-export interface Target {
+export interface IntoTarget {
   readonly database: string;
   readonly policy: string;
   readonly name: string;
@@ -261,7 +261,7 @@ export interface Target {
 export interface SelectStatement {
   readonly kind: "select";
   readonly fields: readonly Field[];
-  readonly into: Target | undefined;
+  readonly into: IntoTarget | undefined;
   readonly sources: readonly Source[];
   readonly condition: Expression | undefined;
   /** The GROUP BY items: references, wildcards, regexes and at most one call of time(). */
@@ -281,7 +281,7 @@ export interface SelectStatement {
 }
 
 /** The parts that many SHOW statements have in common. */
-export interface ShowParts {
+export interface ShowClauses {
   /** The database named with ON, or "" if there is none. */
   readonly database: string;
   readonly sources: readonly Measurement[];
@@ -297,7 +297,7 @@ export interface TagKeyFilter {
   readonly key: StringLiteral | RegexLiteral | ListLiteral;
 }
 
-export interface PolicyParts {
+export interface PolicyClauses {
   /** The retention in nanoseconds, 0 for unlimited, or undefined if omitted. */
   readonly durationNs: bigint | undefined;
   readonly replication: number | undefined;
@@ -314,25 +314,25 @@ export type ShowStatement =
   | Plain<"show databases">
   | (Plain<"show retention policies"> & { readonly database: string })
   | (Plain<"show measurements"> &
-      ShowParts & {
+      ShowClauses & {
         /** The clause WITH MEASUREMENT = name or =~ /regex/. */
         readonly filter: Measurement | undefined;
       })
-  | (Plain<"show series"> & ShowParts)
+  | (Plain<"show series"> & ShowClauses)
   | (Plain<"show tag keys"> &
-      ShowParts & {
+      ShowClauses & {
         readonly slimit: number;
         readonly soffset: number;
         readonly filter: TagKeyFilter | undefined;
       })
-  | (Plain<"show tag values"> & ShowParts & { readonly filter: TagKeyFilter })
+  | (Plain<"show tag values"> & ShowClauses & { readonly filter: TagKeyFilter })
   | (Plain<"show field keys"> &
-      ShowParts & {
+      ShowClauses & {
         /** Set for SHOW FIELD TYPES, which lists the types of each field over time. */
         readonly isByTime?: true;
       })
   | (Plain<"show cardinality"> &
-      ShowParts & {
+      ShowClauses & {
         readonly of: "series" | "measurement" | "tag key" | "tag values" | "field key";
         readonly isExact: boolean;
         readonly dimensions: readonly Expression[];
@@ -356,7 +356,7 @@ export type CreateStatement =
   | (Plain<"create database"> & {
       readonly name: string;
       /** The retention policy from the WITH clause, if there is one. */
-      readonly policy: (PolicyParts & { readonly name: string }) | undefined;
+      readonly policy: (PolicyClauses & { readonly name: string }) | undefined;
     })
   | (Plain<"create retention policy"> & {
       readonly name: string;
@@ -394,7 +394,7 @@ export type CreateStatement =
       readonly database: string;
       readonly topic: string;
       /** The destination, given as INTO [rp.]measurement. */
-      readonly into: Target;
+      readonly into: IntoTarget;
       /**
        * The event members listed with TAGS and FIELDS. An empty list selects all suitable members.
        */
@@ -418,7 +418,7 @@ export interface CreateContinuousQuery {
 
 export type AlterStatement =
   | (Plain<"alter retention policy"> &
-      PolicyParts & {
+      PolicyClauses & {
         readonly name: string;
         readonly database: string;
         readonly isDefault: boolean;

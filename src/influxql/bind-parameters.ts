@@ -3,7 +3,7 @@
  * takes the place of one token, so it can never be more than one literal or name.
  */
 import { formatDuration } from "./duration.ts";
-import { plainDigits } from "./plain-digits.ts";
+import { formatWithoutExponent } from "./plain-digits.ts";
 import type { TokenKind } from "./token.ts";
 
 /**
@@ -74,7 +74,7 @@ function floatValue(value: unknown): BoundValue {
   if (typeof value !== "number" && typeof value !== "bigint") {
     return fault("number literal must be a float value");
   }
-  return { kind: "NUMBER", text: plainDigits(Number(value)) };
+  return { kind: "NUMBER", text: formatWithoutExponent(Number(value)) };
 }
 
 function integerValue(value: unknown): BoundValue {
@@ -93,7 +93,7 @@ function durationValue(value: unknown): BoundValue {
 
 function numberValue(value: number): BoundValue {
   if (Number.isSafeInteger(value)) return { kind: "INTEGER", text: String(value) };
-  return { kind: "NUMBER", text: plainDigits(value) };
+  return { kind: "NUMBER", text: formatWithoutExponent(value) };
 }
 
 function fault(text: string): BoundValue {

@@ -1,7 +1,7 @@
 /** Distinguishes statements that modify the database from read-only statements. */
 import type { Statement } from "./ast.ts";
 
-export function changesSomething(statement: Statement): boolean {
+export function isWriteStatement(statement: Statement): boolean {
   if (statement.kind === "select") return statement.into !== undefined;
   return statement.kind !== "explain" && !statement.kind.startsWith("show ");
 }

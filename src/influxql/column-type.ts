@@ -9,6 +9,6 @@ export type ColumnType =
   | "tag"
   | "unknown";
 
-export function isWholeType(type: ColumnType | undefined): type is "integer" | "unsigned" {
+export function isIntegerType(type: ColumnType | undefined): type is "integer" | "unsigned" {
   return type === "integer" || type === "unsigned";
 }

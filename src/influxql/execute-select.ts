@@ -4,10 +4,10 @@
  * only its data is in memory.
  */
 import type { SelectStatement } from "./ast.ts";
-import { HeldPart } from "./held-memory.ts";
+import { MemoryScope } from "./held-memory.ts";
 import type { SelectContext, SeriesChunk, Value } from "./result.ts";
-import { compileFor } from "./select/compile/compile.ts";
-import type { Group } from "./select/plan/groups.ts";
+import { compileSelectInContext } from "./select/compile/compile.ts";
+import type { ResultGroup } from "./select/plan/groups.ts";
 import { Pacer } from "./select/plan/pacer.ts";
 import { prepareSelect } from "./select/run/prepare-select.ts";
 import type { RunSettings, SelectRun } from "./select/run/run-select.ts";
@@ -21,9 +21,9 @@ export async function* executeSelect(
   statement: SelectStatement,
   given: SelectContext,
 ): AsyncGenerator<SeriesChunk> {
-  const compiled = compileFor(statement, given);
+  const compiled = compileSelectInContext(statement, given);
   const warnings = new Set<string>();
-  const memory = new HeldPart(given.memory);
+  const memory = new MemoryScope(given.memory);
   const context = { ...given, memory, warn: (message: string) => warnings.add(message) };
   const settings: RunSettings = {
     context,
@@ -63,7 +63,7 @@ export async function* executeSelect(
 
 function chunkOf(
   { plan }: SelectRun,
-  { name, tags }: Group,
+  { name, tags }: ResultGroup,
   { rows, isPartial }: Pick<SeriesChunk, "rows" | "isPartial">,
 ): SeriesChunk {
   const { timeZone } = plan.compiled.statement;

@@ -2,7 +2,7 @@
  * Accounts for the memory of a query. Memory is reserved before it is used, so that a query that
  * would exceed the limit is rejected.
  */
-export interface HeldMemory {
+export interface MemoryAccount {
   /** Reserves memory. Throws TOO_LARGE if the total of all queries would exceed the limit. */
   hold(bytes: number): void;
   /** Releases previously reserved memory. */
@@ -10,18 +10,18 @@ export interface HeldMemory {
 }
 
 /** A memory account that enforces no limit. */
-export const unlimitedMemory: HeldMemory = { hold: () => {}, release: () => {} };
+export const unlimitedMemory: MemoryAccount = { hold: () => {}, release: () => {} };
 
 /**
  * Tracks the memory of one phase of a query, so that end() can release all of it at once. Later
  * calls, such as those from nested scopes, are ignored.
  */
-export class HeldPart implements HeldMemory {
-  readonly #whole: HeldMemory;
+export class MemoryScope implements MemoryAccount {
+  readonly #whole: MemoryAccount;
   #bytes = 0;
   #isOver = false;
 
-  constructor(whole: HeldMemory) {
+  constructor(whole: MemoryAccount) {
     this.#whole = whole;
   }
 

@@ -77,7 +77,7 @@ export function parseCount(cursor: TokenCursor, keyword: Keyword): number {
 }
 
 /** Parses an optional `ON database` clause. Returns "" if it is absent. */
-export function parseOn(cursor: TokenCursor): string {
+export function parseOnDatabase(cursor: TokenCursor): string {
   return cursor.accept("ON") ? parseName(cursor) : "";
 }
 
@@ -106,7 +106,7 @@ export function parseTagKeyFilter(cursor: TokenCursor): TagKeyFilter {
   }
 }
 
-export function parseText(cursor: TokenCursor): string {
+export function parseStringLiteral(cursor: TokenCursor): string {
   const token = cursor.next();
   if (token.kind !== "STRING") throw cursor.unexpected(token, "string");
   return token.text;
@@ -120,14 +120,14 @@ export function parsePassword(cursor: TokenCursor): string {
   throw cursor.error(`found ${redacted}, expected string`, token);
 }
 
-export function parseTexts(cursor: TokenCursor): string[] {
-  const texts = [parseText(cursor)];
-  while (cursor.accept(",")) texts.push(parseText(cursor));
+export function parseStringLiterals(cursor: TokenCursor): string[] {
+  const texts = [parseStringLiteral(cursor)];
+  while (cursor.accept(",")) texts.push(parseStringLiteral(cursor));
   return texts;
 }
 
 /** Parses a duration into nanoseconds. INF becomes 0. */
-export function parseSpan(cursor: TokenCursor): bigint {
+export function parseDurationOrInf(cursor: TokenCursor): bigint {
   const token = cursor.next();
   if (token.kind === "INF") return 0n;
   if (token.kind !== "DURATIONVAL") throw cursor.unexpected(token, "duration");
@@ -135,9 +135,9 @@ export function parseSpan(cursor: TokenCursor): bigint {
 }
 
 /** Parses a duration, and rejects INF. */
-export function parseFiniteSpan(cursor: TokenCursor): bigint {
+export function parseFiniteDuration(cursor: TokenCursor): bigint {
   if (cursor.peek().kind === "INF") throw cursor.unexpected(cursor.next(), "duration");
-  return parseSpan(cursor);
+  return parseDurationOrInf(cursor);
 }
 
 /** Parses a replication factor, which must be at least 1. */

@@ -3,22 +3,22 @@ import type {
   CreateContinuousQuery,
   CreateStatement,
   Expression,
-  PolicyParts,
+  PolicyClauses,
   SelectStatement,
 } from "./ast.ts";
 import { formatDuration } from "./duration.ts";
 import {
   parseCondition,
-  parseFiniteSpan,
+  parseFiniteDuration,
   parseReplication,
-  parseSpan,
+  parseDurationOrInf,
   parsePassword,
-  parseTexts,
+  parseStringLiterals,
 } from "./parse-clauses.ts";
 import { ParseError } from "./parse-error.ts";
-import { parseName, parseNames, parseRegex, parseSegments } from "./parse-expression.ts";
+import { parseName, parseNames, parseRegex, parseDottedNames } from "./parse-expression.ts";
 import { parseSelect } from "./parse-select.ts";
-import { isWord } from "./token.ts";
+import { isContextualKeyword } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
 import { anyExpression } from "./walk.ts";
 
@@ -41,8 +41,8 @@ export function parseCreate(cursor: TokenCursor): CreateStatement {
     default:
       break;
   }
-  if (isWord(token, "api")) return parseCreateApiKey(cursor);
-  if (isWord(token, "binding")) return parseCreateBinding(cursor);
+  if (isContextualKeyword(token, "api")) return parseCreateApiKey(cursor);
+  if (isContextualKeyword(token, "binding")) return parseCreateBinding(cursor);
   const words = "CONTINUOUS DATABASE USER RETENTION SUBSCRIPTION".split(" ");
   throw cursor.unexpectedWord(token, { words, ours: ["API", "BINDING"] });
 }
@@ -53,8 +53,8 @@ function parseCreateDatabase(cursor: TokenCursor): CreateStatement {
   const first = cursor.next();
   if (!policyWords.has(first.kind)) throw cursor.unexpected(first, ...policyWords);
   cursor.back();
-  const parts: PolicyParts = {
-    durationNs: cursor.accept("DURATION") ? parseSpan(cursor) : undefined,
+  const parts: PolicyClauses = {
+    durationNs: cursor.accept("DURATION") ? parseDurationOrInf(cursor) : undefined,
     replication: cursor.accept("REPLICATION") ? parseReplication(cursor) : undefined,
     shardDurationNs: parseShardDuration(cursor),
   };
@@ -68,7 +68,7 @@ const policyWords: ReadonlySet<string> = new Set(["DURATION", "NAME", "REPLICATI
 function parseShardDuration(cursor: TokenCursor): bigint | undefined {
   if (!cursor.accept("SHARD")) return undefined;
   cursor.expect("DURATION");
-  return parseSpan(cursor);
+  return parseDurationOrInf(cursor);
 }
 
 function parseCreatePolicy(cursor: TokenCursor): CreateStatement {
@@ -76,7 +76,7 @@ function parseCreatePolicy(cursor: TokenCursor): CreateStatement {
   cursor.expect("ON");
   const database = parseName(cursor);
   cursor.expect("DURATION");
-  const durationNs = parseSpan(cursor);
+  const durationNs = parseDurationOrInf(cursor);
   cursor.expect("REPLICATION");
   const replication = parseReplication(cursor);
   const shardDurationNs = parseFiniteShardDuration(cursor) ?? 0n;
@@ -95,16 +95,16 @@ function parseCreatePolicy(cursor: TokenCursor): CreateStatement {
 /** Parses an optional SHARD DURATION clause, and rejects INF. */
 function parseFiniteShardDuration(cursor: TokenCursor): bigint | undefined {
   if (!cursor.accept("SHARD")) return undefined;
-  return parseShardSpan(cursor);
+  return parseShardDurationValue(cursor);
 }
 
 /** Parses the rest of a SHARD DURATION clause after the word SHARD. */
-export function parseShardSpan(cursor: TokenCursor): bigint {
+export function parseShardDurationValue(cursor: TokenCursor): bigint {
   cursor.expect("DURATION");
   const token = cursor.next();
   if (token.kind === "INF") throw cursor.error("invalid duration INF for shard duration", token);
   cursor.back();
-  return parseSpan(cursor);
+  return parseDurationOrInf(cursor);
 }
 
 function parseCreateUser(cursor: TokenCursor): CreateStatement {
@@ -131,7 +131,7 @@ function parseCreateSubscription(cursor: TokenCursor): CreateStatement {
   cursor.expect("DESTINATIONS");
   const mode = cursor.next();
   if (mode.kind !== "ALL" && mode.kind !== "ANY") throw cursor.unexpected(mode, "ALL", "ANY");
-  const destinations = parseTexts(cursor);
+  const destinations = parseStringLiterals(cursor);
   const condition: Expression | undefined = parseCondition(cursor);
   return { kind: "create subscription", name, ...path, mode: mode.kind, destinations, condition };
 }
@@ -162,10 +162,10 @@ function parseCreateBinding(cursor: TokenCursor): CreateStatement {
   const database = parseName(cursor);
   cursor.expect("FROM");
   const word = cursor.next();
-  if (!isWord(word, "topic")) throw cursor.unexpected(word, "TOPIC");
+  if (!isContextualKeyword(word, "topic")) throw cursor.unexpected(word, "TOPIC");
   const topic = parseName(cursor);
   cursor.expect("INTO");
-  const [measurement = "", policy = ""] = parseSegments(cursor).toReversed();
+  const [measurement = "", policy = ""] = parseDottedNames(cursor).toReversed();
   const into = { database: "", policy, name: measurement, isSameName: false };
   const tags = acceptWord(cursor, "tags") ? parseNames(cursor) : [];
   const fields = acceptWord(cursor, "fields") ? parseNames(cursor) : [];
@@ -173,7 +173,7 @@ function parseCreateBinding(cursor: TokenCursor): CreateStatement {
 }
 
 function acceptWord(cursor: TokenCursor, word: string): boolean {
-  if (isWord(cursor.next(), word)) return true;
+  if (isContextualKeyword(cursor.next(), word)) return true;
   cursor.back();
   return false;
 }
@@ -205,8 +205,8 @@ interface Resample {
 
 function parseResample(cursor: TokenCursor): Resample {
   if (!cursor.accept("RESAMPLE")) return { resampleEveryNs: 0n, resampleForNs: 0n };
-  const resampleEveryNs = cursor.accept("EVERY") ? parseFiniteSpan(cursor) : 0n;
-  const resampleForNs = cursor.accept("FOR") ? parseFiniteSpan(cursor) : 0n;
+  const resampleEveryNs = cursor.accept("EVERY") ? parseFiniteDuration(cursor) : 0n;
+  const resampleForNs = cursor.accept("FOR") ? parseFiniteDuration(cursor) : 0n;
   if (resampleEveryNs === 0n && resampleForNs === 0n) {
     throw cursor.unexpected(cursor.next(), "EVERY", "FOR");
   }
@@ -216,7 +216,7 @@ function parseResample(cursor: TokenCursor): Resample {
 /** Parses an optional BACKFILL [duration] clause. */
 function parseBackfill(cursor: TokenCursor): bigint | "all" | undefined {
   if (!acceptWord(cursor, "backfill")) return undefined;
-  return cursor.peek().kind === "DURATIONVAL" ? parseFiniteSpan(cursor) : "all";
+  return cursor.peek().kind === "DURATIONVAL" ? parseFiniteDuration(cursor) : "all";
 }
 
 function isAggregating(select: SelectStatement): boolean {

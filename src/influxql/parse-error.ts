@@ -12,7 +12,7 @@ export class ParseError extends CronosError {
 }
 
 /** Formats an offset in `text` as a 1-based line and character position. */
-export function placeOf(text: string, offset: number): string {
+export function formatTextPosition(text: string, offset: number): string {
   const before = text.slice(0, offset);
   const lineStart = before.lastIndexOf("\n") + 1;
   let line = 1;

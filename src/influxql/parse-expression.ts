@@ -9,7 +9,7 @@ import type { BinaryOperator, CastType, Expression, RegexLiteral } from "./ast.t
 import { parseCalendarMonths, parseDuration } from "./duration.ts";
 import { ParseError } from "./parse-error.ts";
 import { quoteName } from "./quote.ts";
-import { isWhitespace, isWord, precedenceOf } from "./token.ts";
+import { isWhitespace, isContextualKeyword, precedenceOf } from "./token.ts";
 import type { Token, TokenKind } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
 
@@ -57,8 +57,8 @@ type WordOperator = "in" | "between" | "not";
 
 function wordOperator(token: Token): WordOperator | undefined {
   if (token.kind === "IN") return "in";
-  if (isWord(token, "between")) return "between";
-  return isWord(token, "not") ? "not" : undefined;
+  if (isContextualKeyword(token, "between")) return "between";
+  return isContextualKeyword(token, "not") ? "not" : undefined;
 }
 
 /** Parses the rest of an IN, BETWEEN, NOT IN or NOT BETWEEN expression after its first word. */
@@ -71,7 +71,7 @@ function parseWordOperator(
   if (word === "between") return parseBetween(cursor, operand, false);
   const token = cursor.next();
   if (token.kind === "IN") return parseIn(cursor, operand, true);
-  if (isWord(token, "between")) return parseBetween(cursor, operand, true);
+  if (isContextualKeyword(token, "between")) return parseBetween(cursor, operand, true);
   throw cursor.unexpected(token, "IN", "BETWEEN");
 }
 
@@ -132,7 +132,7 @@ function parseParens(cursor: TokenCursor): Expression {
 /** Parses an operand that starts with an identifier: a negation, a function call or a column. */
 function parseNamed(cursor: TokenCursor, name: Token): Expression {
   const follower = cursor.scan();
-  if (isWord(name, "not") && isNegation(cursor, follower)) return parseNot(cursor);
+  if (isContextualKeyword(name, "not") && isNegation(cursor, follower)) return parseNot(cursor);
   if (follower.kind === "(") return parseCall(cursor, name.text);
   cursor.back();
   cursor.back();
@@ -281,7 +281,7 @@ export function skipWhitespace(cursor: TokenCursor): void {
  * Parses up to three dot-separated names, where two adjacent dots give "". It stops if a character
  * in `others` follows a dot, and leaves that part (a regex or `:MEASUREMENT`) to the caller.
  */
-export function parseSegments(cursor: TokenCursor, others = "/:"): string[] {
+export function parseDottedNames(cursor: TokenCursor, others = "/:"): string[] {
   const segments = [parseName(cursor)];
   while (cursor.scan().kind === ".") {
     const next = cursor.peekChar();
@@ -312,7 +312,7 @@ export function parseNames(cursor: TokenCursor): string[] {
 }
 
 function parseReference(cursor: TokenCursor): Expression {
-  const name = parseSegments(cursor).join(".");
+  const name = parseDottedNames(cursor).join(".");
   if (cursor.scan().kind !== "::") {
     cursor.back();
     return { kind: "reference", name, cast: undefined };

@@ -1,6 +1,6 @@
 /** Parses the SELECT statement. */
 import { findTimeZone } from "../base/time-zone.ts";
-import type { Expression, Field, Fill, SelectStatement, Target } from "./ast.ts";
+import type { Expression, Field, Fill, SelectStatement, IntoTarget } from "./ast.ts";
 import {
   acceptComma,
   parseCondition,
@@ -13,13 +13,13 @@ import {
   parseExpression,
   parseName,
   parseRegex,
-  parseSegments,
+  parseDottedNames,
   skipWhitespace,
 } from "./parse-expression.ts";
 import { parseSources } from "./parse-source.ts";
 import { printExpression } from "./print-expression.ts";
 import { fieldName } from "./select/compile/column-names.ts";
-import { isWord } from "./token.ts";
+import { isContextualKeyword } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
 import { anyExpression } from "./walk.ts";
 
@@ -124,14 +124,14 @@ function conditionOperator(expression: Expression): string | undefined {
 const conditionOperators: ReadonlySet<string> = new Set("= != =~ !~ < <= > >= AND OR".split(" "));
 
 /** Parses INTO [[db.]rp.]name, [[db.]rp.]name.[tag] or [[db.]rp.]:MEASUREMENT. */
-function parseTarget(cursor: TokenCursor, isRequired: boolean): Target | undefined {
+function parseTarget(cursor: TokenCursor, isRequired: boolean): IntoTarget | undefined {
   const token = cursor.next();
   if (token.kind !== "INTO") {
     if (isRequired) throw cursor.unexpected(token, "INTO");
     cursor.back();
     return undefined;
   }
-  const segments = parseSegments(cursor, "/:[");
+  const segments = parseDottedNames(cursor, "/:[");
   const isSameName = segments.length < 3 && cursor.peekChar() === ":";
   if (isSameName) {
     cursor.expect(":", "MEASUREMENT");
@@ -151,7 +151,7 @@ function parseBracketed(cursor: TokenCursor): string {
 }
 
 function parseHaving(cursor: TokenCursor): Expression | undefined {
-  if (isWord(cursor.next(), "having")) return parseExpression(cursor);
+  if (isContextualKeyword(cursor.next(), "having")) return parseExpression(cursor);
   cursor.back();
   return undefined;
 }

@@ -1,18 +1,18 @@
 /** Parses the SHOW statements. */
-import type { Expression, Measurement, ShowParts, ShowStatement, SortField } from "./ast.ts";
+import type { Expression, Measurement, ShowClauses, ShowStatement, SortField } from "./ast.ts";
 import {
   parseCondition,
   parseCount,
   parseDimensions,
-  parseOn,
+  parseOnDatabase,
   parseOrderBy,
   parseTagKeyFilter,
-  parseText,
+  parseStringLiteral,
 } from "./parse-clauses.ts";
 import { ParseError } from "./parse-error.ts";
 import { parseName } from "./parse-expression.ts";
 import { parseMeasurement, parseMeasurements } from "./parse-source.ts";
-import { isWord } from "./token.ts";
+import { isContextualKeyword } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
 
 type CardinalityOf = Extract<ShowStatement, { kind: "show cardinality" }>["of"];
@@ -46,7 +46,7 @@ export function parseShow(cursor: TokenCursor): ShowStatement {
       return { kind: "show queries" };
     case "RETENTION":
       cursor.expect("POLICIES");
-      return { kind: "show retention policies", database: parseOn(cursor) };
+      return { kind: "show retention policies", database: parseOnDatabase(cursor) };
     case "SERIES":
       return parseShowSeries(cursor);
     case "SHARD":
@@ -65,20 +65,21 @@ export function parseShow(cursor: TokenCursor): ShowStatement {
     default:
       break;
   }
-  if (isWord(token, "bindings")) return { kind: "show bindings", database: parseOn(cursor) };
-  if (isWord(token, "standing")) {
+  if (isContextualKeyword(token, "bindings"))
+    return { kind: "show bindings", database: parseOnDatabase(cursor) };
+  if (isContextualKeyword(token, "standing")) {
     cursor.expect("QUERIES");
     return { kind: "show standing queries" };
   }
-  if (isWord(token, "api")) {
+  if (isContextualKeyword(token, "api")) {
     cursor.expect("KEYS");
-    return { kind: "show api keys", database: parseOn(cursor) };
+    return { kind: "show api keys", database: parseOnDatabase(cursor) };
   }
   throw cursor.unexpectedWord(token, { words: showWords, ours: ["API", "BINDINGS", "STANDING"] });
 }
 
 function parseModule(cursor: TokenCursor): string {
-  return cursor.accept("FOR") ? parseText(cursor) : "";
+  return cursor.accept("FOR") ? parseStringLiteral(cursor) : "";
 }
 
 function parseFrom(cursor: TokenCursor): Measurement[] {
@@ -91,16 +92,16 @@ function parseShowSeries(cursor: TokenCursor): ShowStatement {
   return { kind: "show series", ...parseShowParts(cursor) };
 }
 
-function parseShowParts(cursor: TokenCursor): ShowParts {
+function parseShowParts(cursor: TokenCursor): ShowClauses {
   return {
-    database: parseOn(cursor),
+    database: parseOnDatabase(cursor),
     sources: parseFrom(cursor),
     ...parseShowTail(cursor),
   };
 }
 
 /** Parses the trailing WHERE, ORDER BY, LIMIT and OFFSET clauses. */
-function parseShowTail(cursor: TokenCursor): Omit<ShowParts, "database" | "sources"> {
+function parseShowTail(cursor: TokenCursor): Omit<ShowClauses, "database" | "sources"> {
   return {
     condition: parseCondition(cursor),
     orderBy: parseTimeOrder(cursor),
@@ -117,7 +118,7 @@ function parseTimeOrder(cursor: TokenCursor): SortField[] {
 }
 
 function parseShowMeasurements(cursor: TokenCursor): ShowStatement {
-  const database = parseOn(cursor);
+  const database = parseOnDatabase(cursor);
   const filter = cursor.accept("WITH") ? parseMeasurementFilter(cursor) : undefined;
   return { kind: "show measurements", database, sources: [], filter, ...parseShowTail(cursor) };
 }
@@ -144,7 +145,7 @@ function parseShowTag(cursor: TokenCursor): ShowStatement {
 }
 
 function parseShowTagKeys(cursor: TokenCursor): ShowStatement {
-  const database = parseOn(cursor);
+  const database = parseOnDatabase(cursor);
   const sources = parseFrom(cursor);
   const filter = cursor.peek().kind === "WITH" ? parseTagKeyFilter(cursor) : undefined;
   const tail = parseShowTail(cursor);
@@ -158,7 +159,7 @@ function parseShowTagValues(cursor: TokenCursor): ShowStatement {
   if (token.kind === "EXACT") return parseCardinality(cursor, "tag values", true);
   if (token.kind === "CARDINALITY") return parseCardinalityParts(cursor, "tag values", false);
   cursor.back();
-  const database = parseOn(cursor);
+  const database = parseOnDatabase(cursor);
   const sources = parseFrom(cursor);
   const filter = parseTagKeyFilter(cursor);
   return { kind: "show tag values", database, sources, filter, ...parseShowTail(cursor) };
@@ -167,12 +168,12 @@ function parseShowTagValues(cursor: TokenCursor): ShowStatement {
 function parseShowField(cursor: TokenCursor): ShowStatement {
   const token = cursor.next();
   if (token.kind === "KEY") return parseCardinality(cursor, "field key", acceptExact(cursor));
-  const isByTime = isWord(token, "types");
+  const isByTime = isContextualKeyword(token, "types");
   if (token.kind !== "KEYS" && !isByTime) throw cursor.unexpected(token, "KEY", "KEYS");
   return {
     kind: "show field keys",
     ...(isByTime && { isByTime }),
-    database: parseOn(cursor),
+    database: parseOnDatabase(cursor),
     sources: parseFrom(cursor),
     condition: undefined,
     orderBy: parseTimeOrder(cursor),
@@ -197,7 +198,7 @@ function parseCardinalityParts(
   of: CardinalityOf,
   isExact: boolean,
 ): ShowStatement {
-  const database = parseOn(cursor);
+  const database = parseOnDatabase(cursor);
   const sources = parseFrom(cursor);
   const filter = of === "tag values" ? parseTagKeyFilter(cursor) : undefined;
   const condition: Expression | undefined = parseCondition(cursor);

@@ -11,8 +11,8 @@
  */
 import type { Join, JoinType, Measurement, SelectStatement, Source } from "./ast.ts";
 import { parseDuration } from "./duration.ts";
-import { parseName, parseNames, parseRegex, parseSegments } from "./parse-expression.ts";
-import { isWord } from "./token.ts";
+import { parseName, parseNames, parseRegex, parseDottedNames } from "./parse-expression.ts";
+import { isContextualKeyword } from "./token.ts";
 import type { Token } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
 
@@ -43,7 +43,7 @@ export function parseMeasurement(cursor: TokenCursor): Measurement {
 
 /** Parses a measurement that starts with an identifier rather than a regex. */
 function parseNamed(cursor: TokenCursor): Measurement {
-  const segments = parseSegments(cursor);
+  const segments = parseDottedNames(cursor);
   if (segments.length === 3) return measurement(segments, undefined);
   return measurement(segments, parseRegex(cursor));
 }
@@ -102,15 +102,16 @@ const joinTypes: readonly JoinType[] = ["inner", "left", "full", "asof"];
 /** Reads `INNER JOIN`, `ASOF TOLERANCE 5s JOIN`, `JOIN`, `MERGE` … if it follows. */
 function acceptJoin(cursor: TokenCursor): Omit<JoinShape, "on"> | { kind: "merge" } | undefined {
   const token = cursor.next();
-  if (isWord(token, "merge")) return { kind: "merge" };
-  if (isWord(token, "join")) return { kind: "join", type: "inner", toleranceNs: undefined };
-  const type = joinTypes.find((word) => isWord(token, word));
+  if (isContextualKeyword(token, "merge")) return { kind: "merge" };
+  if (isContextualKeyword(token, "join"))
+    return { kind: "join", type: "inner", toleranceNs: undefined };
+  const type = joinTypes.find((word) => isContextualKeyword(token, word));
   if (type === undefined) {
     cursor.back();
     return undefined;
   }
   const next = cursor.next();
-  if (type === "asof" && isWord(next, "tolerance")) {
+  if (type === "asof" && isContextualKeyword(next, "tolerance")) {
     const toleranceNs = parseTolerance(cursor);
     expectJoin(cursor, cursor.next());
     return { kind: "join", type, toleranceNs };
@@ -126,7 +127,7 @@ function parseTolerance(cursor: TokenCursor): bigint {
 }
 
 function expectJoin(cursor: TokenCursor, token: Token): void {
-  if (!isWord(token, "join")) throw cursor.unexpected(token, "JOIN");
+  if (!isContextualKeyword(token, "join")) throw cursor.unexpected(token, "JOIN");
 }
 
 /** Parses a source and its optional alias. */
@@ -144,7 +145,7 @@ function parseSource(cursor: TokenCursor, parseSubquery: ParseSubquery): Source 
   if (regex !== undefined) return measurement([], regex);
   const token = cursor.next();
   if (token.kind === "(") return parseSubquerySource(cursor, parseSubquery);
-  const isList = isWord(token, "join") || isWord(token, "merge");
+  const isList = isContextualKeyword(token, "join") || isContextualKeyword(token, "merge");
   if (isList && cursor.scan().kind === "(") {
     return parseList(cursor, token.text.toLowerCase() === "join", parseSubquery);
   }

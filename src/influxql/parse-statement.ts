@@ -15,17 +15,17 @@ import {
   parseId,
   parsePassword,
   parseReplication,
-  parseSpan,
-  parseText,
+  parseDurationOrInf,
+  parseStringLiteral,
 } from "./parse-clauses.ts";
 import { fieldTypeNames } from "../models/series/columns/field-type.ts";
-import { parseCreate, parsePolicyPath, parseShardSpan } from "./parse-create.ts";
+import { parseCreate, parsePolicyPath, parseShardDurationValue } from "./parse-create.ts";
 import { ParseError } from "./parse-error.ts";
 import { parseName } from "./parse-expression.ts";
 import { parseSelect } from "./parse-select.ts";
 import { parseShow } from "./parse-show.ts";
 import { parseMeasurements } from "./parse-source.ts";
-import { isWord } from "./token.ts";
+import { isContextualKeyword } from "./token.ts";
 import type { Token } from "./token.ts";
 import type { TokenCursor } from "./token-cursor.ts";
 
@@ -60,7 +60,7 @@ export function parseStatement(cursor: TokenCursor): Statement {
     case "KILL":
       return parseKill(cursor);
     default:
-      if (isWord(token, "run")) return parseRun(cursor);
+      if (isContextualKeyword(token, "run")) return parseRun(cursor);
       throw cursor.unexpected(token, ...firstWords);
   }
 }
@@ -73,7 +73,7 @@ function parseSelection(
   let sources: Measurement[] = [];
   if (first.kind === "FROM") {
     sources = parseMeasurements(cursor);
-    checkBare(sources);
+    checkUnqualified(sources);
   } else cursor.back();
   const condition = parseCondition(cursor);
   if (sources.length === 0 && condition === undefined) {
@@ -83,7 +83,7 @@ function parseSelection(
 }
 
 /** Rejects qualified names, because deletes apply to all policies of the current database. */
-function checkBare(sources: readonly Measurement[]): void {
+function checkUnqualified(sources: readonly Measurement[]): void {
   // InfluxDB 1.x reports only the last of these errors, and always at line 1, char 1.
   for (const { database, policy } of sources.toReversed()) {
     if (policy !== "") throw new ParseError("retention policy not supported at line 1, char 1");
@@ -169,14 +169,14 @@ function parseDrop(cursor: TokenCursor): DropStatement {
   switch (token.kind) {
     case "CONTINUOUS":
       cursor.expect("QUERY");
-      return { kind: "drop continuous query", ...parseOwned(cursor) };
+      return { kind: "drop continuous query", ...parseNameOnDatabase(cursor) };
     case "DATABASE":
       return { kind: "drop database", name: parseName(cursor) };
     case "MEASUREMENT":
       return { kind: "drop measurement", name: parseName(cursor) };
     case "RETENTION":
       cursor.expect("POLICY");
-      return { kind: "drop retention policy", ...parseOwned(cursor) };
+      return { kind: "drop retention policy", ...parseNameOnDatabase(cursor) };
     case "SERIES":
       return { kind: "drop series", ...parseSelection(cursor) };
     case "SHARD":
@@ -189,21 +189,22 @@ function parseDrop(cursor: TokenCursor): DropStatement {
     case "USER":
       return { kind: "drop user", name: parseName(cursor) };
     default:
-      return parseDropOurs(cursor, token);
+      return parseDropExtension(cursor, token);
   }
 }
 
-function parseDropOurs(cursor: TokenCursor, token: Token): DropStatement {
-  if (isWord(token, "binding")) return { kind: "drop binding", ...parseOwned(cursor) };
-  if (!isWord(token, "api")) {
+function parseDropExtension(cursor: TokenCursor, token: Token): DropStatement {
+  if (isContextualKeyword(token, "binding"))
+    return { kind: "drop binding", ...parseNameOnDatabase(cursor) };
+  if (!isContextualKeyword(token, "api")) {
     throw cursor.unexpectedWord(token, { words: dropWords, ours: ["API", "BINDING"] });
   }
   cursor.expect("KEY");
-  return { kind: "drop api key", ...parseOwned(cursor) };
+  return { kind: "drop api key", ...parseNameOnDatabase(cursor) };
 }
 
 /** Parses `name ON database`. */
-function parseOwned(cursor: TokenCursor): { name: string; database: string } {
+function parseNameOnDatabase(cursor: TokenCursor): { name: string; database: string } {
   const name = parseName(cursor);
   cursor.expect("ON");
   return { name, database: parseName(cursor) };
@@ -257,11 +258,11 @@ function parsePolicyOptions(cursor: TokenCursor): PolicyOptions {
   for (;;) {
     const token = cursor.next();
     if (found.has(token.kind)) throw cursor.error(`found duplicate ${token.kind} option`, token);
-    if (token.kind === "DURATION") options = { ...options, durationNs: parseSpan(cursor) };
+    if (token.kind === "DURATION") options = { ...options, durationNs: parseDurationOrInf(cursor) };
     else if (token.kind === "REPLICATION") {
       options = { ...options, replication: parseReplication(cursor) };
     } else if (token.kind === "SHARD") {
-      options = { ...options, shardDurationNs: parseShardSpan(cursor) };
+      options = { ...options, shardDurationNs: parseShardDurationValue(cursor) };
     } else if (token.kind === "DEFAULT") options = { ...options, isDefault: true };
     else {
       if (found.size === 0) {
@@ -276,7 +277,7 @@ function parsePolicyOptions(cursor: TokenCursor): PolicyOptions {
 
 function expectWord<W extends string>(cursor: TokenCursor, ...words: readonly W[]): W {
   const token = cursor.next();
-  const word = words.find((candidate) => isWord(token, candidate));
+  const word = words.find((candidate) => isContextualKeyword(token, candidate));
   if (word !== undefined) return word;
   throw cursor.unexpected(token, ...words.map((text) => text.toUpperCase()));
 }
@@ -293,7 +294,7 @@ function parseAlterMeasurement(cursor: TokenCursor): AlterStatement {
 
 function parseChange(cursor: TokenCursor): MeasurementChange {
   const token = cursor.next();
-  if (isWord(token, "rename")) return parseRename(cursor);
+  if (isContextualKeyword(token, "rename")) return parseRename(cursor);
   if (token.kind === "DROP") {
     cursor.expect("FIELD");
     return { kind: "drop field", field: parseName(cursor) };
@@ -302,7 +303,7 @@ function parseChange(cursor: TokenCursor): MeasurementChange {
   const field = isField ? parseName(cursor) : "";
   if (isField) cursor.expect("SET");
   else if (token.kind !== "SET") throw cursor.unexpected(token, "RENAME", "DROP", "FIELD", "SET");
-  if (isField && isWord(cursor.peek(), "type")) {
+  if (isField && isContextualKeyword(cursor.peek(), "type")) {
     cursor.next();
     return { kind: "set type", field, type: expectWord(cursor, ...fieldTypeNames) };
   }
@@ -316,11 +317,11 @@ function parseRename(cursor: TokenCursor): MeasurementChange {
     throw cursor.unexpected(token, "TO", "TAG", "FIELD");
   }
   const from = parseName(cursor);
-  if (token.kind === "TAG" && isWord(cursor.peek(), "value")) {
+  if (token.kind === "TAG" && isContextualKeyword(cursor.peek(), "value")) {
     cursor.next();
-    const value = parseText(cursor);
+    const value = parseStringLiteral(cursor);
     cursor.expect("TO");
-    return { kind: "rename value", tag: from, from: value, to: parseText(cursor) };
+    return { kind: "rename value", tag: from, from: value, to: parseStringLiteral(cursor) };
   }
   cursor.expect("TO");
   const kind = token.kind === "TAG" ? "rename tag" : "rename field";
@@ -332,10 +333,10 @@ function parseDescription(cursor: TokenCursor): {
   description: string | undefined;
 } {
   const first = expectWord(cursor, "unit", "description");
-  const text = parseText(cursor);
+  const text = parseStringLiteral(cursor);
   const second = first === "unit" ? "description" : "unit";
-  const hasBoth = isWord(cursor.peek(), second);
+  const hasBoth = isContextualKeyword(cursor.peek(), second);
   if (hasBoth) cursor.next();
-  const other = hasBoth ? parseText(cursor) : undefined;
+  const other = hasBoth ? parseStringLiteral(cursor) : undefined;
   return first === "unit" ? { unit: text, description: other } : { unit: other, description: text };
 }

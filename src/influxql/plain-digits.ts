@@ -1,7 +1,7 @@
 /** Formats numbers for InfluxQL literals, which cannot have an exponent. */
 
 /** Returns the shortest decimal text without an exponent that parses back to `value`. */
-export function plainDigits(value: number): string {
+export function formatWithoutExponent(value: number): string {
   const text = String(value);
   const [, sign = "", whole = "", fraction = "", exponent] =
     /^(-?)(\d+)(?:\.(\d+))?e([+-]\d+)$/.exec(text) ?? [];

@@ -8,7 +8,7 @@ import type { Column } from "../models/series/columns/column.ts";
 import type { Call, Expression } from "./ast.ts";
 import type { FieldInfo, Tags } from "./select-data.ts";
 import type { TimeBounds } from "./select/compile/time-bounds.ts";
-import type { BucketOptions } from "./select/run/buckets.ts";
+import type { TimeBucketOptions } from "./select/run/buckets.ts";
 import type { ColumnType } from "./column-type.ts";
 
 export interface PointShards {
@@ -36,18 +36,18 @@ export interface SeriesSource {
  * A series to read. `source` indexes the request's sources. `tags` is omitted if the condition
  * holds for all points.
  */
-export type AskedSeries = readonly [source: number, id: number, tags?: Tags];
+export type RequestedSeries = readonly [source: number, id: number, tags?: Tags];
 
 export interface ScanRequest {
   readonly sources: readonly SeriesSource[];
-  readonly series: readonly AskedSeries[];
+  readonly series: readonly RequestedSeries[];
   readonly bounds: TimeBounds;
   /** The maximum number of points to return per series. */
   readonly pointsMax: number;
 }
 
 /** Points for which the condition holds, with a column for each slot. */
-export interface SentPoints {
+export interface SerializedPoints {
   readonly startHour: number;
   readonly offsets: Float64Array;
   readonly columns: readonly (Column | undefined)[];
@@ -60,13 +60,13 @@ export interface ReadCount {
 }
 
 export interface SeriesPage extends ReadCount {
-  readonly sent: readonly SentPoints[];
+  readonly sent: readonly SerializedPoints[];
   /** The time at which the next page starts, or undefined if this is the last page. */
   readonly next: bigint | undefined;
 }
 
 /** An aggregate or selector that each shard can compute over its local points. */
-export interface SharedCall {
+export interface PushedDownCall {
   readonly call: Call;
   readonly slot: number;
   /** Whether a shard returns its accumulator state for each window, or candidate points. */
@@ -77,15 +77,15 @@ export interface SharedCall {
 
 export interface FoldRequest {
   readonly sources: readonly SeriesSource[];
-  readonly groups: readonly (readonly AskedSeries[])[];
-  readonly buckets: BucketOptions;
-  readonly calls: readonly SharedCall[];
+  readonly groups: readonly (readonly RequestedSeries[])[];
+  readonly buckets: TimeBucketOptions;
+  readonly calls: readonly PushedDownCall[];
   /** The maximum number of values that a function may buffer (see SelectLimits). */
   readonly heldMax: number;
 }
 
 /** The serialized states of accumulators, concatenated. */
-export type SavedState = (number | bigint | string | boolean | undefined)[];
+export type AccumulatorState = (number | bigint | string | boolean | undefined)[];
 
 export interface PartialResult extends ReadCount {
   /**
@@ -93,9 +93,9 @@ export interface PartialResult extends ReadCount {
    */
   readonly starts: readonly bigint[] | undefined;
   /** The accumulator states, ordered by call and then by window. */
-  readonly state: Readonly<SavedState>;
+  readonly state: Readonly<AccumulatorState>;
   /**
    * The candidate points in scan order, each with the index of its series in the requested group.
    */
-  readonly chosen: readonly (readonly [place: number, SentPoints])[];
+  readonly chosen: readonly (readonly [place: number, SerializedPoints])[];
 }

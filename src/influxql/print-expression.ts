@@ -6,9 +6,9 @@
 import { unreachable } from "../base/assert.ts";
 import { floorDivide } from "../base/bigints.ts";
 import { epochDaysToDate } from "../base/calendar.ts";
-import type { Binary, Expression, Reference } from "./ast.ts";
+import type { BinaryExpression, Expression, Reference } from "./ast.ts";
 import { formatDuration, formatMonths } from "./duration.ts";
-import { plainDigits } from "./plain-digits.ts";
+import { formatWithoutExponent } from "./plain-digits.ts";
 import { quoteName, quoteString } from "./quote.ts";
 import { precedenceOf } from "./token.ts";
 
@@ -66,7 +66,7 @@ export function printExpression(expression: Expression): string {
 const comparison = 3;
 const notPrecedence = 3;
 
-function printBinary({ operator, left, right }: Binary): string {
+function printBinary({ operator, left, right }: BinaryExpression): string {
   const precedence = precedenceOf(operator);
   const first = printOperand(left, precedence);
   return `${first} ${operator} ${printOperand(right, precedence + 1)}`;
@@ -100,7 +100,7 @@ function printReference({ name, cast }: Reference): string {
 export function printNumber(value: number): string {
   const short = value.toFixed(3);
   if (Number(short) === value && !short.includes("e")) return short;
-  return Number.isInteger(value) ? `${BigInt(value)}.000` : plainDigits(value);
+  return Number.isInteger(value) ? `${BigInt(value)}.000` : formatWithoutExponent(value);
 }
 
 const DAY_NS = 86_400_000_000_000n;

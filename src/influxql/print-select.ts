@@ -12,7 +12,7 @@ import type {
   SelectStatement,
   SortField,
   Source,
-  Target,
+  IntoTarget,
 } from "./ast.ts";
 import { formatDuration } from "./duration.ts";
 import { printExpression } from "./print-expression.ts";
@@ -42,7 +42,7 @@ function printField({ expression, alias }: Field): string {
   return alias === "" ? text : `${text} AS ${quoteName(alias)}`;
 }
 
-export function printTarget(target: Target): string {
+export function printTarget(target: IntoTarget): string {
   const { name, isSameName, splitBy } = target;
   const split = splitBy === undefined ? "" : `.[${quoteName(splitBy)}]`;
   return printPath(target, isSameName ? ":MEASUREMENT" : quoteName(name) + split);

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { parseQuery } from "./parse.ts";
-import { printStatement, shownText } from "./print-statement.ts";
+import { printStatement, redactedQueryText } from "./print-statement.ts";
 
 test("printStatement() never reveals a password", () => {
   const create = "CREATE USER u WITH PASSWORD 's3cret' WITH ALL PRIVILEGES";
@@ -12,7 +12,7 @@ test("printStatement() never reveals a password", () => {
   ]);
 });
 
-test("shownText() returns the original text unless it contains a secret", () => {
+test("redactedQueryText() returns the original text unless it contains a secret", () => {
   const to = "CREATE SUBSCRIPTION s ON d.p DESTINATIONS ALL";
   const cases: readonly (readonly [sent: string, shown: string])[] = [
     ["select v  from m", "select v  from m"],
@@ -21,5 +21,5 @@ test("shownText() returns the original text unless it contains a secret", () => 
     [`${to}  'http://u@h:1'`, `${to}  'http://u@h:1'`],
     [`${to}  'http://u:x@h:1'`, `${to} 'http://u:[REDACTED]@h:1'`],
   ];
-  for (const [sent, shown] of cases) assert.equal(shownText(sent, parseQuery(sent)), shown);
+  for (const [sent, shown] of cases) assert.equal(redactedQueryText(sent, parseQuery(sent)), shown);
 });

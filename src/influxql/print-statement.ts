@@ -10,8 +10,8 @@ import type {
   CreateStatement,
   DropStatement,
   MeasurementChange,
-  PolicyParts,
-  ShowParts,
+  PolicyClauses,
+  ShowClauses,
   ShowStatement,
   Statement,
   TagKeyFilter,
@@ -33,7 +33,7 @@ import { quoteName, quoteString } from "./quote.ts";
 /**
  * Returns query text that is safe to display: the original, or a redacted form if it has secrets.
  */
-export function shownText(text: string, statements: readonly Statement[]): string {
+export function redactedQueryText(text: string, statements: readonly Statement[]): string {
   return statements.some(hasSecret) ? statements.map(printStatement).join("; ") : text;
 }
 
@@ -72,7 +72,7 @@ export function printStatement(statement: Statement): string {
       return `KILL QUERY ${statement.id}${printOn(statement.host)}`;
     case "run continuous query": {
       const { name, database, condition } = statement;
-      return `RUN CONTINUOUS QUERY ${printOwned(name, database)}${printCondition(condition)}`;
+      return `RUN CONTINUOUS QUERY ${printNameOnDatabase(name, database)}${printCondition(condition)}`;
     }
     default:
       if (isShow(statement)) return printShow(statement);
@@ -97,7 +97,7 @@ function printOn(database: string): string {
   return database === "" ? "" : ` ON ${quoteName(database)}`;
 }
 
-function printOwned(name: string, database: string): string {
+function printNameOnDatabase(name: string, database: string): string {
   return `${quoteName(name)} ON ${quoteName(database)}`;
 }
 
@@ -105,7 +105,7 @@ function printSelection(statement: Extract<Statement, { kind: "delete" | "drop s
   return printFrom(statement.sources) + printCondition(statement.condition);
 }
 
-function printFrom(sources: ShowParts["sources"]): string {
+function printFrom(sources: ShowClauses["sources"]): string {
   return sources.length === 0 ? "" : ` FROM ${printSources(sources)}`;
 }
 
@@ -155,13 +155,13 @@ function printShow(statement: ShowStatement): string {
   }
 }
 
-function printShowParts(statement: ShowParts & { kind: string }, filter: string): string {
+function printShowParts(statement: ShowClauses & { kind: string }, filter: string): string {
   const { kind, database, sources } = statement;
   const about = printOn(database) + printFrom(sources) + filter;
   return kind.toUpperCase() + about + printTail(statement);
 }
 
-function printTail(parts: ShowParts): string {
+function printTail(parts: ShowClauses): string {
   const { condition, orderBy, limit, offset } = parts;
   const counts = printCount("LIMIT", limit) + printCount("OFFSET", offset);
   return printCondition(condition) + printOrderBy(orderBy) + counts;
@@ -201,7 +201,7 @@ function printCreate(statement: CreateStatement): string {
       const { database, shardDurationNs, isDefault } = statement;
       const shard = shardDurationNs === 0n ? undefined : shardDurationNs;
       const options = printPolicy({ ...statement, shardDurationNs: shard });
-      const path = printOwned(name, database);
+      const path = printNameOnDatabase(name, database);
       return `CREATE RETENTION POLICY ${path}${options}${isDefault ? " DEFAULT" : ""}`;
     }
     case "create continuous query":
@@ -220,11 +220,11 @@ function printCreate(statement: CreateStatement): string {
     case "create api key": {
       const { database, access, pattern } = statement;
       const series = pattern === undefined ? "" : ` SERIES ${printExpression(pattern)}`;
-      return `CREATE API KEY ${printOwned(name, database)} FOR ${access}${series}`;
+      return `CREATE API KEY ${printNameOnDatabase(name, database)} FOR ${access}${series}`;
     }
     case "create binding": {
       const { database, topic, into, tags, fields } = statement;
-      const path = `${printOwned(name, database)} FROM TOPIC ${quoteName(topic)}`;
+      const path = `${printNameOnDatabase(name, database)} FROM TOPIC ${quoteName(topic)}`;
       const members = printNames("TAGS", tags) + printNames("FIELDS", fields);
       return `CREATE BINDING ${path} INTO ${printTarget(into)}${members}`;
     }
@@ -237,7 +237,7 @@ function printNames(word: string, names: readonly string[]): string {
   return names.length === 0 ? "" : ` ${word} ${names.map((name) => quoteName(name)).join(", ")}`;
 }
 
-function printPolicy({ durationNs, replication, shardDurationNs }: PolicyParts): string {
+function printPolicy({ durationNs, replication, shardDurationNs }: PolicyClauses): string {
   const duration = durationNs === undefined ? "" : ` DURATION ${formatDuration(durationNs)}`;
   const copies = replication === undefined ? "" : ` REPLICATION ${replication}`;
   const shard =
@@ -252,7 +252,7 @@ function printContinuousQuery(statement: CreateContinuousQuery): string {
   const resample = every + span === "" ? "" : ` RESAMPLE${every}${span}`;
   const past = typeof backfill === "bigint" ? ` ${formatDuration(backfill)}` : "";
   const fill = backfill === undefined ? "" : ` BACKFILL${past}`;
-  const path = printOwned(name, database);
+  const path = printNameOnDatabase(name, database);
   return `CREATE CONTINUOUS QUERY ${path}${resample}${fill} BEGIN ${printSelect(select)} END`;
 }
 
@@ -267,10 +267,10 @@ function printDrop(statement: DropStatement): string {
     case "drop continuous query":
     case "drop api key":
     case "drop binding":
-      return `${kind.toUpperCase()} ${printOwned(statement.name, statement.database)}`;
+      return `${kind.toUpperCase()} ${printNameOnDatabase(statement.name, statement.database)}`;
     case "drop subscription": {
       const { name, database, policy } = statement;
-      return `DROP SUBSCRIPTION ${printOwned(name, database)}.${quoteName(policy)}`;
+      return `DROP SUBSCRIPTION ${printNameOnDatabase(name, database)}.${quoteName(policy)}`;
     }
     case "drop shard":
       return `DROP SHARD ${statement.id}`;
@@ -286,7 +286,7 @@ function printAlter(statement: AlterStatement): string {
     case "alter retention policy": {
       const { name, database, isDefault } = statement;
       const options = printPolicy(statement) + (isDefault ? " DEFAULT" : "");
-      return `ALTER RETENTION POLICY ${printOwned(name, database)}${options}`;
+      return `ALTER RETENTION POLICY ${printNameOnDatabase(name, database)}${options}`;
     }
     case "alter database": {
       const { name, newName } = statement;

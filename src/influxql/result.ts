@@ -4,7 +4,7 @@
  */
 import type { CancelSignal } from "../base/cancellation.ts";
 import type { ColumnType } from "./column-type.ts";
-import type { HeldMemory } from "./held-memory.ts";
+import type { MemoryAccount } from "./held-memory.ts";
 import type { PointShards } from "./point-shards.ts";
 import type { SelectData } from "./select-data.ts";
 
@@ -63,7 +63,7 @@ export interface SelectContext {
   readonly now: bigint;
   readonly limits: SelectLimits;
   /** The account to which the query's memory usage is charged. */
-  readonly memory: HeldMemory;
+  readonly memory: MemoryAccount;
   /** Lets tests override the number of series above which each series is read in small pages. */
   readonly fewSeries?: number;
   /** Lets tests override the total number of values that are buffered when reading in pages. */

@@ -6,15 +6,15 @@
  * once it has been read.
  */
 import { isDigit, isLetter, isNameChar, isWhitespace, keywordOf } from "./token.ts";
-import type { Sign, Token, TokenKind } from "./token.ts";
+import type { Punctuator, Token, TokenKind } from "./token.ts";
 
 /** The value that #read() returns at the end of the text. */
 const end = "";
 
 /** The two-character operators, keyed by their first and then their second character. */
-const pairs: ReadonlyMap<string, Readonly<Record<string, Sign>>> = new Map<
+const pairs: ReadonlyMap<string, Readonly<Record<string, Punctuator>>> = new Map<
   string,
-  Readonly<Record<string, Sign>>
+  Readonly<Record<string, Punctuator>>
 >([
   ["=", { "~": "=~" }],
   ["!", { "=": "!=", "~": "!~" }],
@@ -24,7 +24,7 @@ const pairs: ReadonlyMap<string, Readonly<Record<string, Sign>>> = new Map<
 ]);
 
 /** The operators and punctuation marks that can be a single character. */
-const singles: ReadonlyMap<string, Sign> = new Map(
+const singles: ReadonlyMap<string, Punctuator> = new Map(
   (["+", "*", "%", "&", "|", "^", "=", ">", "<", "(", ")", ",", ";", ":"] as const).map(
     (sign) => [sign, sign] as const,
   ),
@@ -46,7 +46,7 @@ export class Scanner {
   /** Whether the end has been read. Its position is then reported one character later. */
   #isEndSeen = false;
   /** The position of the most recently read character. */
-  #place = 0;
+  #position = 0;
 
   constructor(text: string) {
     const lines = text.replace(/^\ufeff/, "").replaceAll(/\r\n?/g, "\n");
@@ -56,7 +56,7 @@ export class Scanner {
 
   scan(): Token {
     const start = this.#read();
-    const at = this.#place;
+    const at = this.#position;
     if (isWhitespace(start)) return this.#whitespace(start, at);
     if (isNameChar(start) && !isDigit(start)) return this.#name(start, at);
     if (isDigit(start)) return this.#number(start, at);
@@ -106,11 +106,11 @@ export class Scanner {
 
   #read(): string {
     if (this.#next >= this.text.length) {
-      this.#place = this.text.length + (this.#isEndSeen ? 1 : 0);
+      this.#position = this.text.length + (this.#isEndSeen ? 1 : 0);
       this.#isEndSeen = true;
       return end;
     }
-    this.#place = this.#next;
+    this.#position = this.#next;
     const code = this.text.codePointAt(this.#next) ?? 0;
     const char = String.fromCodePoint(code);
     this.#next += char.length;
@@ -139,7 +139,7 @@ export class Scanner {
     // If a quote follows a word directly, only the quoted part is used, as in InfluxDB 1.x.
     if (this.#peek() === '"') {
       this.#read();
-      return this.#quotedName(at, this.#place);
+      return this.#quotedName(at, this.#position);
     }
     this.#seeEnd();
     const keyword = keywordOf(word);
@@ -168,7 +168,7 @@ export class Scanner {
       const escaped = this.#read();
       if (escaped === "n") value += "\n";
       else if (escaped !== end && "\\\"'".includes(escaped)) value += escaped;
-      else return token("BADESCAPE", `\\${escaped}`, this.#place);
+      else return token("BADESCAPE", `\\${escaped}`, this.#position);
     }
   }
 
@@ -176,7 +176,7 @@ export class Scanner {
     const next = this.#peek();
     if (next === '"') {
       this.#read();
-      const quoted = this.#quotedName(at, this.#place);
+      const quoted = this.#quotedName(at, this.#position);
       const kind = quoted.kind === "IDENT" ? "BOUNDPARAM" : quoted.kind;
       return token(kind, `$${quoted.text}`, at);
     }

@@ -1,6 +1,6 @@
 /**
  * Tests that a seamless SELECT returns the same rows however its time range is split, and that
- * reachOf() finds every row that a point changes.
+ * findAffectedWindows() finds every row that a point changes.
  */
 import assert from "node:assert/strict";
 import { test } from "node:test";
@@ -12,7 +12,7 @@ import type { SelectStatement } from "./ast.ts";
 import { executeSelect } from "./execute-select.ts";
 import { parseQuery } from "./parse.ts";
 import type { SelectContext } from "./result.ts";
-import { reachOf } from "./survey-select.ts";
+import { findAffectedWindows } from "./survey-select.ts";
 
 const SECOND = 1_000_000_000n;
 /** Times are in seconds. Windows last 10 seconds, and the points surround the start of a period. */
@@ -98,7 +98,7 @@ async function check(text: string, random: SeededRandom): Promise<void> {
   const context = within(time - (time % 20), time - (time % 20) + 20, gapNs);
   const span = { start: context.seamless?.from ?? 0n, end: context.seamless?.to ?? 0n };
   const groups = [{ name: "m", tags: [["host", String(time % 3)] as const] }];
-  const [reached = span] = (await reachOf(statement, context, { span, groups })).spans;
+  const [reached = span] = (await findAffectedWindows(statement, context, { span, groups })).spans;
   const isOutside = (row: string): boolean => {
     const at = BigInt(Number.parseInt(row)) * SECOND;
     return at < reached.start || at >= reached.end;
@@ -107,7 +107,7 @@ async function check(text: string, random: SeededRandom): Promise<void> {
   assert.deepEqual(after.filter(isOutside), whole.filter(isOutside), text);
 }
 
-test("a seamless SELECT does not depend on its spans, and reachOf() misses no change", async () => {
+test("a seamless SELECT does not depend on its spans, and findAffectedWindows() misses no change", async () => {
   for (const seed of seeds(3, 100)) {
     const random = new SeededRandom(seed);
     for (const text of [...likeWhole, ...others]) await replayable(seed, () => check(text, random));

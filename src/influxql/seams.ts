@@ -10,15 +10,15 @@
  */
 import { DAY_NS, HOUR_NS_BIG } from "../models/series/catalog/series-time.ts";
 import type { Call, SelectStatement, Source } from "./ast.ts";
-import { memoryOf } from "./functions/function-memory.ts";
-import { longestNs } from "./select/compile/windows.ts";
+import { lookbackOf } from "./functions/function-memory.ts";
+import { maxWindowLengthNs } from "./select/compile/windows.ts";
 import type { TimeInterval } from "./select/compile/windows.ts";
 import { anyExpression } from "./walk.ts";
 
 const MINUTE_NS = HOUR_NS_BIG / 60n;
 const GAP_WINDOWS = 1000n;
 
-export interface Seams {
+export interface WindowDependencies {
   /** Whether results also depend on later windows. */
   readonly looksAhead: boolean;
   /** Whether the query has a function with unbounded history, which restarts in each period. */
@@ -29,7 +29,7 @@ export interface Seams {
  * Returns how a query's windows depend on each other. Returns undefined if they are independent, or
  * if the result depends on the span as a whole, as for forecasts and descending queries.
  */
-export function seamsOf(select: SelectStatement): Seams | undefined {
+export function windowDependenciesOf(select: SelectStatement): WindowDependencies | undefined {
   const statements = statementsIn(select);
   const calls = statements
     .flatMap(({ fields }) => fields)
@@ -45,7 +45,7 @@ export function seamsOf(select: SelectStatement): Seams | undefined {
   if (select.orderBy.some(({ name, isAscending }) => /^time$/i.test(name) && !isAscending)) {
     return undefined;
   }
-  const memories = calls.flatMap((call) => memoryOf(call) ?? []);
+  const memories = calls.flatMap((call) => lookbackOf(call) ?? []);
   const fills = new Set(statements.map(({ fill }) => fill?.mode));
   if (memories.length === 0 && !fills.has("previous") && !fills.has("linear")) return undefined;
   return {
@@ -55,8 +55,8 @@ export function seamsOf(select: SelectStatement): Seams | undefined {
 }
 
 /** Returns the longest gap between points, in nanoseconds, that a seamless query bridges. */
-export function gapOf(interval: TimeInterval): bigint {
-  const windows = GAP_WINDOWS * longestNs(interval);
+export function maxBridgedGapNs(interval: TimeInterval): bigint {
+  const windows = GAP_WINDOWS * maxWindowLengthNs(interval);
   return windows > DAY_NS ? windows : DAY_NS;
 }
 
@@ -64,8 +64,8 @@ export function gapOf(interval: TimeInterval): bigint {
  * Returns the restart period: an hour, a day or a year. A window belongs to the period of its
  * start.
  */
-export function periodOf(interval: TimeInterval): TimeInterval {
-  const length = longestNs(interval);
+export function restartPeriodOf(interval: TimeInterval): TimeInterval {
+  const length = maxWindowLengthNs(interval);
   const period = { ns: 0n, months: 0, offsetNs: 0n, zone: interval.zone };
   if (length >= DAY_NS) return { ...period, months: 12 };
   return { ...period, ns: length < MINUTE_NS ? HOUR_NS_BIG : DAY_NS };

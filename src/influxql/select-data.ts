@@ -3,7 +3,11 @@
  * consistent state of the database for the duration of a query.
  */
 import type { FieldType } from "../models/series/columns/field-type.ts";
-import type { PointBatch, ScanRange, SeriesPlace } from "../models/series/columns/series-scan.ts";
+import type {
+  PointBatch,
+  ScanRange,
+  SeriesLocation,
+} from "../models/series/columns/series-scan.ts";
 
 export interface FieldInfo {
   readonly name: string;
@@ -12,7 +16,7 @@ export interface FieldInfo {
   /** The field's type. If it has several in the requested range, the highest precedence wins. */
   readonly type: FieldType;
   /** The type variants of a field that has values of several types, newest first. */
-  readonly forms?: readonly FieldForm[];
+  readonly forms?: readonly FieldVariant[];
   /**
    * Whether the type was set explicitly, so that even values that a cast would omit are converted.
    */
@@ -20,7 +24,7 @@ export interface FieldInfo {
 }
 
 /** One type variant of a field, which is stored under its own id. */
-export interface FieldForm {
+export interface FieldVariant {
   readonly id: number;
   readonly type: FieldType;
 }
@@ -28,7 +32,7 @@ export interface FieldForm {
 /**
  * The inclusive time range, in nanoseconds, that determines field types. Both ends are optional.
  */
-export interface TypeRange {
+export interface FieldTypeTimeRange {
   readonly from?: bigint | undefined;
   readonly to?: bigint | undefined;
 }
@@ -66,7 +70,11 @@ export interface SelectData {
    * Returns a measurement with the field types that it has in `range`, or undefined if it is
    * missing.
    */
-  measurement(policyId: number, name: string, range?: TypeRange): MeasurementInfo | undefined;
+  measurement(
+    policyId: number,
+    name: string,
+    range?: FieldTypeTimeRange,
+  ): MeasurementInfo | undefined;
   /** Returns the ids of all series of a measurement in ascending order. */
   allSeries(measurement: MeasurementInfo): Uint32Array;
   /** Returns the ids of the series that have the given tag value, in ascending order. */
@@ -74,5 +82,5 @@ export interface SelectData {
   /** Returns every value that a tag has in a measurement. */
   tagValues(measurement: MeasurementInfo, key: string): Iterable<TagValue>;
   tagsOf(measurement: MeasurementInfo, seriesId: number): Tags;
-  scan(place: SeriesPlace, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch>;
+  scan(place: SeriesLocation, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch>;
 }

@@ -3,9 +3,9 @@ import { test } from "node:test";
 import { MemoryData } from "../../test/support/influxql/memory-data.ts";
 import { contextOf } from "../../test/support/influxql/select-testing.ts";
 import { parseQuery } from "./parse.ts";
-import { listGroups, reachOf } from "./survey-select.ts";
+import { listGroups, findAffectedWindows } from "./survey-select.ts";
 
-test("reachOf() extends exactly to the neighboring values that functions compare", async () => {
+test("findAffectedWindows() extends exactly to the neighboring values that functions compare", async () => {
   const data = new MemoryData();
   data.addPolicy("db", "rp");
   for (const time of [1, 31, 61, 91, 121]) data.write("db", "rp", `m,host=a v=1 ${time}`);
@@ -23,7 +23,10 @@ test("reachOf() extends exactly to the neighboring values that functions compare
     const [select] = parseQuery(`SELECT ${text}`);
     assert.ok(select?.kind === "select");
     const groups = await listGroups(select, context);
-    const reach = await reachOf(select, context, { span: { start: 30n, end: 40n }, groups });
+    const reach = await findAffectedWindows(select, context, {
+      span: { start: 30n, end: 40n },
+      groups,
+    });
     assert.deepEqual(
       reach.of([
         ["host", "a"],

@@ -3,19 +3,19 @@
  * change of points affects.
  */
 import type { SelectStatement } from "./ast.ts";
-import { HeldPart } from "./held-memory.ts";
+import { MemoryScope } from "./held-memory.ts";
 import type { NamedGroup, SelectContext } from "./result.ts";
 import type { Tags } from "./select-data.ts";
-import { compileFor } from "./select/compile/compile.ts";
+import { compileSelectInContext } from "./select/compile/compile.ts";
 import type { TimeWindow } from "./select/compile/windows.ts";
 import { Pacer } from "./select/plan/pacer.ts";
 import { tagValue } from "./select/plan/points.ts";
 import { prepareSelect } from "./select/run/prepare-select.ts";
 import type { SelectRun } from "./select/run/run-select.ts";
-import { spanOfBoth } from "./select/run/timeline.ts";
+import { enclosingSpan } from "./select/run/timeline.ts";
 
 /** The windows that a change of points affects in each group of a SELECT. */
-export interface Reach {
+export interface AffectedWindows {
   readonly spans: readonly TimeWindow[];
   /**
    * Returns the affected span of the group with these tags, if any. Only GROUP BY tags are used.
@@ -35,11 +35,11 @@ export function listGroups(
 }
 
 /** Returns the windows of a seamless SELECT that depend on the given groups' points in a span. */
-export function reachOf(
+export function findAffectedWindows(
   statement: SelectStatement,
   context: SelectContext,
   changed: { readonly span: TimeWindow; readonly groups: readonly NamedGroup[] },
-): Promise<Reach> {
+): Promise<AffectedWindows> {
   return survey(statement, context, async ({ outermost, runs, pacer }) => {
     const { dimensions } = outermost.plan;
     const keyOf = (tags: Tags): string => {
@@ -54,7 +54,7 @@ export function reachOf(
         const key = keyOf(group.tags);
         const span = spans.get(key);
         if (span === undefined) continue;
-        wider.set(key, spanOfBoth(wider.get(key) ?? span, await run.reach(group, span)));
+        wider.set(key, enclosingSpan(wider.get(key) ?? span, await run.reach(group, span)));
       }
       spans = wider;
     }
@@ -74,14 +74,14 @@ async function survey<T>(
   given: SelectContext,
   look: (prepared: Prepared) => Promise<T>,
 ): Promise<T> {
-  const memory = new HeldPart(given.memory);
+  const memory = new MemoryScope(given.memory);
   const context = { ...given, memory };
   const pacer = new Pacer(context);
   const runs: SelectRun[] = [];
   try {
     const onPrepared = (run: SelectRun): void => void runs.push(run);
     const settings = { context, pacer, countPoints: () => {}, onPrepared };
-    const outermost = prepareSelect(compileFor(statement, context), settings, []);
+    const outermost = prepareSelect(compileSelectInContext(statement, context), settings, []);
     return await look({ outermost, runs, pacer });
   } finally {
     memory.end();

@@ -6,7 +6,7 @@ import { maskedUrl } from "../base/masked-url.ts";
 import { nearestName } from "../base/nearest-name.ts";
 import { bindParameters } from "./bind-parameters.ts";
 import type { BoundValue, QueryParameters } from "./bind-parameters.ts";
-import { ParseError, placeOf } from "./parse-error.ts";
+import { ParseError, formatTextPosition } from "./parse-error.ts";
 import { Scanner } from "./scanner.ts";
 import { tokenName } from "./token.ts";
 import type { Token, TokenKind } from "./token.ts";
@@ -114,7 +114,7 @@ export class TokenCursor {
   }
 
   placeOf(token: Token): string {
-    return placeOf(this.#scanner.text, token.at);
+    return formatTextPosition(this.#scanner.text, token.at);
   }
 
   /** Runs `parse` one nesting level deeper. Throws if the depth limit is exceeded. */

@@ -1,7 +1,7 @@
 /** Tests the helpers for keywords and operators. */
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { isWord, keywordOf, precedenceOf, tokenName } from "./token.ts";
+import { isContextualKeyword, keywordOf, precedenceOf, tokenName } from "./token.ts";
 import type { Token } from "./token.ts";
 
 const name: Token = { kind: "IDENT", text: "Having", at: 0, isQuoted: false };
@@ -11,10 +11,10 @@ test("keywordOf() recognizes keywords in any letter case", () => {
   assert.equal(keywordOf("selects"), undefined);
 });
 
-test("isWord() matches only unquoted names", () => {
-  assert.ok(isWord(name, "having"));
-  assert.ok(!isWord({ ...name, isQuoted: true }, "having"));
-  assert.ok(!isWord({ ...name, kind: "STRING" }, "having"));
+test("isContextualKeyword() matches only unquoted names", () => {
+  assert.ok(isContextualKeyword(name, "having"));
+  assert.ok(!isContextualKeyword({ ...name, isQuoted: true }, "having"));
+  assert.ok(!isContextualKeyword({ ...name, kind: "STRING" }, "having"));
 });
 
 test("tokenName() returns the token's text, or its kind if it has none", () => {

@@ -19,7 +19,7 @@ export type Keyword = (typeof keywordList)[number];
 const keywords: ReadonlyMap<string, Keyword> = new Map(keywordList.map((word) => [word, word]));
 
 /** Operators and punctuation. */
-export type Sign =
+export type Punctuator =
   | ("+" | "-" | "*" | "/" | "%" | "&" | "|" | "^" | "(" | ")" | "," | ":" | "::" | ";" | ".")
   | ("=" | "!=" | "=~" | "!~" | "<" | "<=" | ">" | ">=");
 
@@ -43,7 +43,7 @@ export type TokenKind =
   | "BADESCAPE"
   | "BADREGEX"
   | Keyword
-  | Sign;
+  | Punctuator;
 
 export interface Token {
   readonly kind: TokenKind;
@@ -70,7 +70,7 @@ export function tokenName(token: Token): string {
 }
 
 /** Returns whether the token is the contextual keyword `word`, which must not be quoted. */
-export function isWord(token: Token, word: string): boolean {
+export function isContextualKeyword(token: Token, word: string): boolean {
   return token.kind === "IDENT" && !token.isQuoted && token.text.toLowerCase() === word;
 }
 

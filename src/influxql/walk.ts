@@ -3,7 +3,7 @@ import type { Expression } from "./ast.ts";
 import { unreachable } from "../base/assert.ts";
 
 /** Returns the direct children of an expression. */
-export function partsOf(expression: Expression): readonly Expression[] {
+export function childExpressions(expression: Expression): readonly Expression[] {
   switch (expression.kind) {
     case "call":
       return expression.args;
@@ -39,5 +39,5 @@ export function anyExpression(
   expression: Expression,
   test: (part: Expression) => boolean,
 ): boolean {
-  return test(expression) || partsOf(expression).some((part) => anyExpression(part, test));
+  return test(expression) || childExpressions(expression).some((part) => anyExpression(part, test));
 }

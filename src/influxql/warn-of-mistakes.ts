@@ -4,30 +4,30 @@
  */
 import { toCronosError } from "../base/errors.ts";
 import type { SelectStatement } from "./ast.ts";
-import { planAlone } from "./plan-alone.ts";
+import { planWithoutRunning } from "./plan-alone.ts";
 import type { SelectContext } from "./result.ts";
 import { checkArgumentTypes } from "./select/plan/check-types.ts";
 import type { SelectPlan } from "./select/plan/plan.ts";
-import { unknownName } from "./select/plan/warn-of-plan.ts";
-import { havingTest } from "./select/run/row-filter.ts";
+import { unknownNameWarningPrefix } from "./select/plan/warn-of-plan.ts";
+import { compileHaving } from "./select/run/row-filter.ts";
 
 /**
  * Returns the warnings. A measurement without data gets none, because its data may arrive later.
  */
-export function warnOfMistakes(
+export function findLikelyMistakes(
   statement: SelectStatement,
   given: Omit<SelectContext, "warn">,
 ): readonly string[] {
   const found = new Set<string>();
   const warn = (message: string): void => {
-    if (message.startsWith(unknownName)) found.add(message);
+    if (message.startsWith(unknownNameWarningPrefix)) found.add(message);
   };
   try {
-    const plan = planAlone(statement, { ...given, warn });
-    for (const tag of unknownTags(plan)) found.add(`${unknownName} ${tag}`);
+    const plan = planWithoutRunning(statement, { ...given, warn });
+    for (const tag of unknownTags(plan)) found.add(`${unknownNameWarningPrefix} ${tag}`);
     checkArgumentTypes(plan);
     // Columns of a wildcard are not known without data.
-    if (plan.fields.length > 0) havingTest(plan);
+    if (plan.fields.length > 0) compileHaving(plan);
   } catch (error) {
     found.add(`the query cannot run: ${toCronosError(error).message}`);
   }

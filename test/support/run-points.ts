@@ -1,6 +1,6 @@
 /** Feeds points to an InfluxQL function and collects the points that it emits. */
 import type { FieldValue, PointFunction } from "../../src/influxql/functions/point-function.ts";
-import { finishWork } from "../../src/influxql/select/plan/pacer.ts";
+import { runWithoutPausing } from "../../src/influxql/select/plan/pacer.ts";
 
 export type TestPoint = readonly [time: bigint, value: FieldValue];
 
@@ -9,6 +9,6 @@ export function runPoints(made: PointFunction, points: readonly TestPoint[]): Te
   const emit = (time: bigint, value: FieldValue): void => void result.push([time, value]);
   for (const [time, value] of points) made.push(time, value, emit);
   const rest = made.end?.(emit);
-  if (rest !== undefined) finishWork(rest);
+  if (rest !== undefined) runWithoutPausing(rest);
   return result;
 }

@@ -3,7 +3,7 @@ import type { Column } from "../../src/models/series/columns/column.ts";
 import { fieldType } from "../../src/models/series/columns/field-type.ts";
 import type { FieldType } from "../../src/models/series/columns/field-type.ts";
 import type { PointBatch } from "../../src/models/series/columns/series-scan.ts";
-import { timeAt } from "../../src/models/series/catalog/series-time.ts";
+import { timeAtOffset } from "../../src/models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../src/models/series/lines/write-batch.ts";
 
 /** A field value. A number is stored as a float, and a bigint as an integer. */
@@ -76,7 +76,7 @@ export function pointsOf(
         const value = valueAt(column, row);
         if (value !== undefined) fields[fieldIds[place] as number] = value;
       }
-      return { time: timeAt(batch.startHour, offset), fields };
+      return { time: timeAtOffset(batch.startHour, offset), fields };
     });
   });
 }

@@ -4,7 +4,7 @@ import type { SeriesModels } from "../../src/engine/series/state/series-models.t
 import { openSeriesModels } from "../../src/engine/series/state/series-models.ts";
 import { StoredSelectData, TagCache } from "../../src/engine/series/state/stored-select-data.ts";
 import { fieldType } from "../../src/models/series/columns/field-type.ts";
-import type { SeriesPlace } from "../../src/models/series/columns/series-scan.ts";
+import type { SeriesLocation } from "../../src/models/series/columns/series-scan.ts";
 import type { Shard } from "../../src/shard/shard.ts";
 import { seriesBatch } from "./series-batch.ts";
 import { openTestShard } from "./test-shard.ts";
@@ -13,9 +13,9 @@ export interface SeriesFixture {
   readonly shard: Shard;
   readonly models: SeriesModels;
   /** Series host=a and host=b of "cpu", with the float field "v". */
-  readonly a: SeriesPlace;
-  readonly b: SeriesPlace;
-  write(place: SeriesPlace, time: bigint): Promise<void>;
+  readonly a: SeriesLocation;
+  readonly b: SeriesLocation;
+  write(place: SeriesLocation, time: bigint): Promise<void>;
   /** Returns a snapshot of the stored data. */
   data(): StoredSelectData;
 }
@@ -30,7 +30,7 @@ export async function openSeriesFixture(): Promise<SeriesFixture> {
     const cpu = catalog.ensureMeasurement(tx, database, "cpu");
     catalog.createField(tx, cpu, { name: "v", type: fieldType.float });
     const measurementId = cpu.id;
-    const place = (host: string): SeriesPlace => {
+    const place = (host: string): SeriesLocation => {
       const found = index.look(tx, measurementId, [["host", host]]);
       const seriesId = typeof found === "number" ? found : index.create(tx, found);
       return { policyId, measurementId, seriesId };

@@ -22,7 +22,7 @@ import {
   databasePrefix,
   measurementPrefix,
 } from "../../models/series/catalog/catalog-rows.ts";
-import type { Counters, DatabaseRow } from "../../models/series/catalog/catalog-rows.ts";
+import type { CatalogCounters, DatabaseRow } from "../../models/series/catalog/catalog-rows.ts";
 import type { ReadView } from "../../store/base-tree.ts";
 
 const ID_MARGIN = 1_000_000;
@@ -52,7 +52,7 @@ function eventsCounters(view: ReadView): { nextTopicId: number; nextGroupId: num
   };
 }
 
-function seriesCounters(view: ReadView): Counters {
+function seriesCounters(view: ReadView): CatalogCounters {
   const end = prefixEnd(databasePrefix);
   const policies = Array.from(view.range(databasePrefix, end), ([, value]) => {
     return Math.max(0, ...readJson<DatabaseRow>(value).policies.map(({ id }) => id));

@@ -1,5 +1,5 @@
 /** Runs InfluxQL statements, and the INSERT command known from InfluxDB's shell. */
-import { changesSomething } from "../../influxql/changes-something.ts";
+import { isWriteStatement } from "../../influxql/changes-something.ts";
 import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
@@ -26,7 +26,7 @@ export async function runQuery(
   beforeChange: () => void,
 ): Promise<void> {
   const statements = statementsIn(q);
-  const isChange = statements?.some(changesSomething) === true;
+  const isChange = statements?.some(isWriteStatement) === true;
   if (isChange) beforeChange();
   const destroying = destroyingIn(statements);
   if (destroying !== undefined) {

@@ -20,7 +20,7 @@ import { reportSetTypeLosses } from "./set-type-losses.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 import { CronosError } from "../../base/errors.ts";
 import type { Source, Statement } from "../../influxql/ast.ts";
-import { changesSomething } from "../../influxql/changes-something.ts";
+import { isWriteStatement } from "../../influxql/changes-something.ts";
 import { ParseError } from "../../influxql/parse-error.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
@@ -180,7 +180,7 @@ function readingStatements(query: string): readonly Statement[] {
     if (!(cause instanceof ParseError)) throw cause;
     throw new CronosError("INVALID_ARGUMENT", `--query: ${cause.message}`, { cause });
   }
-  const change = statements.find(changesSomething);
+  const change = statements.find(isWriteStatement);
   if (change === undefined) return statements;
   const state = "an export only reads, with SELECT or SHOW";
   throw new CronosError("INVALID_ARGUMENT", `--query has ${printStatement(change)}: ${state}`);

@@ -12,7 +12,12 @@
  * Lines end where the server's parser ends them, so a string may contain line feeds.
  */
 import { CronosError } from "../../base/errors.ts";
-import { byte, endOfContent, endOfLine, skipWhite } from "../../models/series/lines/line-scan.ts";
+import {
+  byte,
+  endOfContent,
+  endOfLine,
+  skipWhitespace,
+} from "../../models/series/lines/line-scan.ts";
 import { normalizeToUtf8Lines } from "./plain-lines.ts";
 import type { PointTarget } from "./point-sink.ts";
 
@@ -81,7 +86,7 @@ class Cutter {
     let at = 0;
     while (at < bytes.length) {
       const feed = lineFeeds(at);
-      const start = skipWhite(bytes, at, feed);
+      const start = skipWhitespace(bytes, at, feed);
       const isPoint = !this.#isDefinitions && bytes[start] !== byte.hash;
       const mayContinue = isPoint && Math.min(quotes(at), backslashes(at)) < feed;
       const next = mayContinue ? endOfLine(bytes, at, bytes.length) : feed;

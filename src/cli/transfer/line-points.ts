@@ -1,21 +1,25 @@
 /** Reads lines of line protocol with the server's parser, so both reject the same lines. */
 import { isUtf8 } from "node:buffer";
-import { precisionOf, timeOfMs } from "../../models/series/catalog/precision.ts";
+import { precisionOf, pointTimeFromMs } from "../../models/series/catalog/precision.ts";
 import type { PointTime } from "../../models/series/catalog/precision.ts";
 import { fieldTypeName } from "../../models/series/columns/field-type.ts";
-import { textOf } from "../../models/series/index/series-tags.ts";
-import { foreignByte, withCause } from "../../models/series/lines/line-cause.ts";
+import { fromBinaryString } from "../../models/series/index/series-tags.ts";
+import { invalidUtf8Message, appendLikelyCause } from "../../models/series/lines/line-cause.ts";
 import {
   byte,
   endOfFieldKey,
   endOfFieldValue,
-  measurementOf,
+  parseMeasurementName,
   scanLine,
-  textAt,
+  binaryStringAt,
 } from "../../models/series/lines/line-scan.ts";
-import type { LineParts, Span } from "../../models/series/lines/line-scan.ts";
-import { timeName, unescapeName } from "../../models/series/lines/line-text.ts";
-import { fieldsOf, tagsOf, timeOf } from "../../models/series/lines/line-writer.ts";
+import type { LineParts, ByteSpan } from "../../models/series/lines/line-scan.ts";
+import { timeColumnName, unescapeName } from "../../models/series/lines/line-text.ts";
+import {
+  parseLineFields,
+  parseLineTags,
+  parseLineTime,
+} from "../../models/series/lines/line-writer.ts";
 import type { LineBlock, PointLine } from "./line-blocks.ts";
 import type { FieldKind } from "./series-schema.ts";
 
@@ -43,7 +47,7 @@ export interface LinePoint {
 
 export class LinePointParser {
   readonly #bytes: Buffer;
-  readonly #source: Parameters<typeof timeOf>[0];
+  readonly #source: Parameters<typeof parseLineTime>[0];
   readonly #isForeign: boolean;
   readonly #series = new Map<string, LineSeries>();
 
@@ -51,25 +55,27 @@ export class LinePointParser {
   constructor({ bytes, points, target }: LineBlock, nowMs: number) {
     const precision = precisionOf(target.precision ?? "");
     this.#bytes = bytes;
-    this.#source = { bytes, precision, now: timeOfMs(nowMs, precision) };
+    this.#source = { bytes, precision, now: pointTimeFromMs(nowMs, precision) };
     this.#isForeign = !isUtf8(bytes.subarray(points[0]?.start, points.at(-1)?.end));
   }
 
   /** Returns the parsed point, or the error that the server would report for the line. */
   read({ line, start, end }: PointLine): LinePoint | string {
     const bytes = this.#bytes;
-    const foreign = this.#isForeign ? foreignByte(bytes.subarray(start, end), line) : undefined;
+    const foreign = this.#isForeign
+      ? invalidUtf8Message(bytes.subarray(start, end), line)
+      : undefined;
     const parts = foreign ?? scanLine(bytes, start, end);
-    const time = typeof parts === "string" ? parts : timeOf(this.#source, parts, end);
+    const time = typeof parts === "string" ? parts : parseLineTime(this.#source, parts, end);
     if (typeof parts === "string" || typeof time === "string") {
       const text = bytes.toString("utf8", start, Math.min(end, start + SHOWN_MAX));
-      const reason = foreign ?? withCause(text, String(time).slice(0, SHOWN_MAX));
+      const reason = foreign ?? appendLikelyCause(text, String(time).slice(0, SHOWN_MAX));
       const hasMore = bytes.subarray(start, end).includes(byte.newline);
       const more = hasMore ? "; the lines that its quotes enclose are refused with it" : "";
       return `unable to parse '${text}${end > start + SHOWN_MAX ? "…" : ""}': ${reason}${more}`;
     }
-    const fields = fieldsOf(bytes, parts.fields).map(({ raw, type, value }) => {
-      return { name: textOf(unescapeName(raw)), kind: fieldTypeName(type), value };
+    const fields = parseLineFields(bytes, parts.fields).map(({ raw, type, value }) => {
+      return { name: fromBinaryString(unescapeName(raw)), kind: fieldTypeName(type), value };
     });
     return { series: this.#seriesOf(parts), fields, time, parts };
   }
@@ -83,12 +89,15 @@ export class LinePointParser {
   }
 
   /** The values of fields named `time`, which the server leaves out. */
-  timeFields({ start, end }: Span): string[] {
+  timeFields({ start, end }: ByteSpan): string[] {
     const found: string[] = [];
     for (let at = start; at < end;) {
       const keyEnd = endOfFieldKey(this.#bytes, at, end);
       const valueEnd = endOfFieldValue(this.#bytes, keyEnd + 1, end);
-      if (keyEnd - at === timeName.length && textAt(this.#bytes, at, keyEnd) === timeName) {
+      if (
+        keyEnd - at === timeColumnName.length &&
+        binaryStringAt(this.#bytes, at, keyEnd) === timeColumnName
+      ) {
         found.push(this.#bytes.toString("utf8", keyEnd + 1, valueEnd));
       }
       at = valueEnd + 1;
@@ -97,13 +106,13 @@ export class LinePointParser {
   }
 
   #seriesOf(parts: LineParts): LineSeries {
-    const key = textAt(this.#bytes, parts.key.start, parts.key.end);
+    const key = binaryStringAt(this.#bytes, parts.key.start, parts.key.end);
     let series = this.#series.get(key);
     if (series !== undefined) return series;
-    const tags = tagsOf(this.#bytes, parts).map(([name, value]) => {
-      return [textOf(name), textOf(value)] as const;
+    const tags = parseLineTags(this.#bytes, parts).map(([name, value]) => {
+      return [fromBinaryString(name), fromBinaryString(value)] as const;
     });
-    series = { measurement: textOf(measurementOf(this.#bytes, parts)), tags };
+    series = { measurement: fromBinaryString(parseMeasurementName(this.#bytes, parts)), tags };
     if (this.#series.size < SERIES_CACHED_MAX) this.#series.set(key, series);
     return series;
   }

@@ -5,7 +5,7 @@
  */
 import { precisionOf } from "../../models/series/catalog/precision.ts";
 import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
-import { textAt } from "../../models/series/lines/line-scan.ts";
+import { binaryStringAt } from "../../models/series/lines/line-scan.ts";
 import type { LineBlock, PointLine } from "./line-blocks.ts";
 import type { LinePoint } from "./line-points.ts";
 import type { PointTarget } from "./point-sink.ts";
@@ -84,7 +84,7 @@ export class LineShapeCache {
   }
 
   remember({ parts, fields }: LinePoint, { seconds, ...spans }: AcceptedLineInfo): void {
-    const key = textAt(this.#bytes, parts.key.start, parts.key.end);
+    const key = binaryStringAt(this.#bytes, parts.key.start, parts.key.end);
     const hasRoom = this.#shapes.size < SHAPES_MAX || this.#shapes.has(key);
     if (!hasRoom || fields.length > FIELDS_MAX || seconds.to > SECONDS_MAX) return;
     if (key.includes("\\") || !fields.every(({ name }) => /^\w+$/.test(name))) return;

@@ -6,7 +6,7 @@
  */
 import type { Statement } from "../../influxql/ast.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
-import { normalShardDuration } from "../../models/series/catalog/retention-policy.ts";
+import { normalizeShardDuration } from "../../models/series/catalog/retention-policy.ts";
 import { quotedName } from "./series-schema.ts";
 import type { TransferTally } from "./transfer-tally.ts";
 
@@ -37,7 +37,7 @@ export function plannedPolicyOf(
   durationNs = 0n,
   groupNs?: bigint,
 ): PlannedRetentionPolicy {
-  return { name, durationNs, groupNs: normalShardDuration(groupNs, durationNs) };
+  return { name, durationNs, groupNs: normalizeShardDuration(groupNs, durationNs) };
 }
 
 export const autogenPolicy = plannedPolicyOf("autogen");

@@ -5,7 +5,7 @@
 import { CronosError } from "../../base/errors.ts";
 import type { TimeZone } from "../../base/time-zone.ts";
 import type { BsonDocument } from "../../bson/types.ts";
-import { secondOf } from "../../models/series/catalog/series-time.ts";
+import { toEpochSeconds } from "../../models/series/catalog/series-time.ts";
 import { CountingCheckpoint } from "./checkpoint.ts";
 import { ignoreConversion } from "./conversions.ts";
 import { pluralize } from "./counted.ts";
@@ -152,7 +152,9 @@ function pointIfValid(
 ): Point | undefined {
   try {
     const point = pointOf(document, layout, ignoreConversion);
-    return rules.refusal(secondOf(point.time), point.fields) === undefined ? point : undefined;
+    return rules.refusal(toEpochSeconds(point.time), point.fields) === undefined
+      ? point
+      : undefined;
   } catch {
     return undefined;
   }

@@ -3,7 +3,7 @@
  * with the same time and tags are the same point, so an import can be run again.
  */
 import { toCronosError } from "../../base/errors.ts";
-import { secondOf } from "../../models/series/catalog/series-time.ts";
+import { toEpochSeconds } from "../../models/series/catalog/series-time.ts";
 import { CountingCheckpoint } from "./checkpoint.ts";
 import type { CountConversion } from "./conversions.ts";
 import { escapedMeasurement } from "./line-protocol.ts";
@@ -62,7 +62,7 @@ export class SeriesSink {
     try {
       const point = pointOf(document, layout, this.#count);
       const { time, fields } = point;
-      const reason = target.isDryRun ? rules.refusal(secondOf(time), fields) : undefined;
+      const reason = target.isDryRun ? rules.refusal(toEpochSeconds(time), fields) : undefined;
       if (reason !== undefined) return tally.refuse(`Line ${line}`, reason);
       const text = escapedMeasurement(target.measurement) + point.text;
       this.#batch.push({ text, line });

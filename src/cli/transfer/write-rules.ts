@@ -6,7 +6,7 @@ import { CronosError, isCronosError } from "../../base/errors.ts";
 import { getOrCreate } from "../../base/maps.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import { SECOND_NS } from "../../models/series/catalog/series-time.ts";
-import { beyondRetention } from "../../models/series/lines/write-report.ts";
+import { beyondRetentionMessage } from "../../models/series/lines/write-report.ts";
 import { autogenPolicy, PlannedDatabase, plannedPolicyOf } from "./planned-database.ts";
 import type { PlannedRetentionPolicy } from "./planned-database.ts";
 import type { PointTarget } from "./point-sink.ts";
@@ -168,7 +168,7 @@ export class MeasurementRules {
    * point's field types.
    */
   refusal(second: number, fields: readonly TypedField[]): string | undefined {
-    if (second < this.oldest) return beyondRetention;
+    if (second < this.oldest) return beyondRetentionMessage;
     const group = this.#group(second);
     // The first pass finds conflicts with other points, and the second finds conflicts within this
     // point.

@@ -8,7 +8,7 @@
  */
 
 import type { TopicSettings } from "../../models/events/topics/topic.ts";
-import type { SeriesMaxima } from "../../models/series/index/series-limits.ts";
+import type { CardinalityLimits } from "../../models/series/index/series-limits.ts";
 
 /**
  * The durability that a write has when it is acknowledged.
@@ -163,7 +163,7 @@ export function queryLimits(settings: EngineSettings): QueryLimits {
 }
 
 /** Extracts the limits on time-series cardinality from the settings. */
-export function seriesCardinalityLimits(settings: EngineSettings): SeriesMaxima {
+export function seriesCardinalityLimits(settings: EngineSettings): CardinalityLimits {
   return { series: settings.seriesPerDatabaseMax, valuesPerTag: settings.valuesPerTagMax };
 }
 

@@ -4,7 +4,7 @@
  */
 import type { Key } from "../../base/key.ts";
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
-import { chunkPrefix, rangeOf, windowPrefix } from "../../models/series/catalog/rows.ts";
+import { chunkPrefix, prefixKeyRange, windowPrefix } from "../../models/series/catalog/rows.ts";
 import { policyOfChunk } from "../../models/series/points/chunk.ts";
 import { readWindows } from "../../models/series/points/window-stats.ts";
 import type { Clock } from "../../ports/clock.ts";
@@ -80,7 +80,7 @@ export class PointStorageMeter {
   }
 
   *#read(prefix: Key, take: (key: Key, value: Uint8Array) => void): Generator<void, void> {
-    const { end } = rangeOf(prefix);
+    const { end } = prefixKeyRange(prefix);
     for (let start: Key | undefined = prefix; start !== undefined;) {
       const rows = this.#parts.shard.tip.range(start, end);
       let count = 0;

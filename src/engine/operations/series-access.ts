@@ -11,7 +11,7 @@
  * Denied requests are recorded in Users.denials.
  */
 import { CronosError } from "../../base/errors.ts";
-import { changesSomething } from "../../influxql/changes-something.ts";
+import { isWriteStatement } from "../../influxql/changes-something.ts";
 import type { Statement } from "../../influxql/ast.ts";
 import { printStatement } from "../../influxql/print-statement.ts";
 import type { SeriesDatabase } from "../../models/series/catalog/catalog.ts";
@@ -262,7 +262,7 @@ export class SeriesAccess {
       const database = this.#options.catalog.database(name);
       const needed = `${requirement.privilege} on ${name}`;
       // An API key may only write new points, which no statement does.
-      if (caller.account === undefined && changesSomething(statement)) {
+      if (caller.account === undefined && isWriteStatement(statement)) {
         return `a user with ${needed}: API keys read and write points, and change nothing`;
       }
       if (database === undefined || !caller.may(requirement.privilege, database)) return needed;

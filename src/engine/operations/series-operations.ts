@@ -4,7 +4,7 @@
  */
 import { tryOrUndefined } from "../../base/or-undefined.ts";
 import type { Statement } from "../../influxql/ast.ts";
-import { changesSomething } from "../../influxql/changes-something.ts";
+import { isWriteStatement } from "../../influxql/changes-something.ts";
 import { parseQuery } from "../../influxql/parse.ts";
 import type {
   SeriesApi,
@@ -111,7 +111,7 @@ export const checkedSeriesScope = withArgumentChecks<SeriesScope>(
  * pause.
  */
 export function hasWritingStatement(statements: readonly Statement[]): boolean {
-  return statements.some((each) => each.kind !== "kill query" && changesSomething(each));
+  return statements.some((each) => each.kind !== "kill query" && isWriteStatement(each));
 }
 
 /**

@@ -5,10 +5,10 @@
  * abs() are in math.ts.
  */
 import type { Call } from "../ast.ts";
-import { binColumn } from "./histogram.ts";
+import { histogramBinColumn } from "./histogram.ts";
 import { indicatorNames } from "./technical-analysis.ts";
 
-export interface FunctionFacts {
+export interface FunctionTraits {
   /** The result type. "argument" means the type of the first argument. */
   readonly type: "float" | "integer" | "argument";
   /** The accepted input types. As in InfluxDB 1.x, any other type is an error. */
@@ -38,7 +38,7 @@ const histogram = { ...aggregate, type: "integer", returnsRows: true } as const;
 const top = { ...selector, accepts: "numbers", returnsRows: true } as const;
 const holtWinters = { ...numeric, type: "float", nameInErrors: "elapsed" } as const;
 
-const facts: ReadonlyMap<string, FunctionFacts> = new Map<string, FunctionFacts>([
+const facts: ReadonlyMap<string, FunctionTraits> = new Map<string, FunctionTraits>([
   ["count", { ...aggregate, type: "integer", accepts: "anything", isOrderless: true }],
   ["sum", { ...aggregate, type: "argument", isOrderless: true }],
   ["mean", { ...aggregate, isOrderless: true }],
@@ -51,7 +51,7 @@ const facts: ReadonlyMap<string, FunctionFacts> = new Map<string, FunctionFacts>
   ["time_weighted_integral", { ...aggregate, spansGaps: true }],
   ["time_weighted_mean", { ...aggregate, spansGaps: true }],
   ["histogram", histogram],
-  [binColumn, { ...histogram, type: "float" }],
+  [histogramBinColumn, { ...histogram, type: "float" }],
 
   ["min", { ...selector, accepts: "numbers, booleans", isOrderless: true }],
   ["max", { ...selector, accepts: "numbers, booleans", isOrderless: true }],
@@ -71,22 +71,25 @@ const facts: ReadonlyMap<string, FunctionFacts> = new Map<string, FunctionFacts>
   ["elapsed", { ...comparing, type: "integer", accepts: "anything" }],
   ["holt_winters", holtWinters],
   ["holt_winters_with_fit", holtWinters],
-  ...indicatorNames.map((name): [string, FunctionFacts] => [name, { ...comparing, type: "float" }]),
+  ...indicatorNames.map((name): [string, FunctionTraits] => [
+    name,
+    { ...comparing, type: "float" },
+  ]),
 ]);
 
 /** The default properties of a function that is not in the table. */
-const unknown: FunctionFacts = comparing;
+const unknown: FunctionTraits = comparing;
 
-export function factsOf({ name }: Pick<Call, "name">): FunctionFacts {
+export function functionTraitsOf({ name }: Pick<Call, "name">): FunctionTraits {
   return facts.get(name) ?? unknown;
 }
 
 /** The names of the functions that queries can call. */
 export const functionNames: readonly string[] = [...facts.keys()].filter((name) => {
-  return name !== binColumn;
+  return name !== histogramBinColumn;
 });
 
 /** Returns whether the call is top() or bottom(), which also return the tags in their arguments. */
-export function isTop({ name }: Call): boolean {
+export function isTopOrBottom({ name }: Call): boolean {
   return name === "top" || name === "bottom";
 }

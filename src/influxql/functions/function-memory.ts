@@ -1,13 +1,13 @@
 /** Describes which neighboring values a function needs to compute its result for one point. */
 import type { Call } from "../ast.ts";
-import { factsOf } from "./function-facts.ts";
+import { functionTraitsOf } from "./function-facts.ts";
 import { isMathFunction } from "./math.ts";
 import { isIndicator } from "./technical-analysis.ts";
 
 /** After this many periods, the start value has a negligible effect on an exponential average. */
 const WARM_PERIODS = 10;
 
-export interface FunctionMemory {
+export interface FunctionLookback {
   /** The number of preceding values that the result depends on. */
   readonly before: number;
   /** Whether the result also depends on the next value. */
@@ -19,12 +19,13 @@ export interface FunctionMemory {
 }
 
 /** Returns a function's lookback, or undefined if it depends on only one window or value. */
-export function memoryOf(call: Call): FunctionMemory | undefined {
+export function lookbackOf(call: Call): FunctionLookback | undefined {
   const { name } = call;
   const one = { before: 1, looksAhead: false, isEndless: false };
   if (name === "integral") return { ...one, looksAhead: true };
-  if (factsOf(call).spansGaps === true) return { ...one, looksAhead: true, spansGaps: true };
-  if (isMathFunction(name) || factsOf(call).kind !== "transformation") return undefined;
+  if (functionTraitsOf(call).spansGaps === true)
+    return { ...one, looksAhead: true, spansGaps: true };
+  if (isMathFunction(name) || functionTraitsOf(call).kind !== "transformation") return undefined;
   const [, size = 0, hold = 0] = call.args.map((arg) => {
     return arg.kind === "integer" ? Number(arg.value) : 0;
   });

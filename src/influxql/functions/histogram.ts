@@ -10,10 +10,13 @@ export interface BinOptions {
 }
 
 /** The name of the bin column, as in InfluxDB 0.8, and of the internal call that computes it. */
-export const binColumn = "bucket_start";
+export const histogramBinColumn = "bucket_start";
 
 /** Returns the lower bound of a value's bin, or undefined if the value is out of range. */
-export function binStart(value: number, { step, start, stop }: BinOptions): number | undefined {
+export function histogramBinStart(
+  value: number,
+  { step, start, stop }: BinOptions,
+): number | undefined {
   if (start !== undefined && value < start) return undefined;
   if (stop !== undefined && value >= stop) return undefined;
   const origin = start ?? 0;

@@ -6,7 +6,7 @@
  *
  * Points are aligned to multiples of `intervalNs`. Gaps are NaN and do not contribute to the error.
  */
-import type { PausedWork } from "../select/plan/pacer.ts";
+import type { PausableWork } from "../select/plan/pacer.ts";
 import type { FieldValue, PointFunction } from "./point-function.ts";
 import { floatOf } from "./point-function.ts";
 import { minimize } from "./nelder-mead.ts";
@@ -58,7 +58,7 @@ export function makeHoltWinters(options: HoltWintersOptions): PointFunction {
 }
 
 /** Divides a time by the interval, rounding halves down. */
-function gridPlace(time: bigint, interval: bigint): bigint {
+function gridIndex(time: bigint, interval: bigint): bigint {
   const place = time / interval;
   return time % interval > interval / 2n ? place + 1n : place;
 }
@@ -68,7 +68,7 @@ function onGrid(times: readonly bigint[], values: readonly number[], interval: b
   const known: number[] = [];
   let start: bigint | undefined;
   for (const [i, time] of times.entries()) {
-    const place = gridPlace(time, interval);
+    const place = gridIndex(time, interval);
     start ??= place;
     const at = Number(place - start);
     if (at < known.length) continue;
@@ -78,7 +78,7 @@ function onGrid(times: readonly bigint[], values: readonly number[], interval: b
   return Float64Array.from(known);
 }
 
-function* fit(known: Float64Array, season: number): PausedWork<Float64Array> {
+function* fit(known: Float64Array, season: number): PausableWork<Float64Array> {
   const start = firstParameters(known, season);
   const error = (parameters: Float64Array): number => squaredError(known, parameters);
   let best: { value: number; point: Float64Array } | undefined;

@@ -9,7 +9,7 @@ export type Int = number | bigint;
 
 /** Wraps `value` to an int64, and returns it as a double if that is exact. */
 export function toInt(value: bigint): Int {
-  return narrowed(BigInt.asIntN(64, value));
+  return toNumberIfSafe(BigInt.asIntN(64, value));
 }
 
 /**
@@ -18,21 +18,21 @@ export function toInt(value: bigint): Int {
  */
 export function toUnsigned(value: Int): Int {
   if (typeof value === "number" && value >= 0 && Number.isSafeInteger(value)) return value;
-  return narrowed(BigInt.asUintN(64, BigInt(value)));
+  return toNumberIfSafe(BigInt.asUintN(64, BigInt(value)));
 }
 
 /** Converts a bigint to a double if it is a safe integer. */
-export function narrowed(value: bigint): Int {
+export function toNumberIfSafe(value: bigint): Int {
   const double = Number(value);
   return Number.isSafeInteger(double) ? double : value;
 }
 
 /** Truncates a number to the given integer type. Returns undefined if it is out of range. */
-export function fitInto(value: Int, type: "integer" | "unsigned"): Int | undefined {
+export function toIntegerInRange(value: Int, type: "integer" | "unsigned"): Int | undefined {
   if (typeof value === "number" && !Number.isFinite(value)) return undefined;
   const whole = typeof value === "number" ? BigInt(Math.trunc(value)) : value;
   const wrapped = type === "integer" ? BigInt.asIntN(64, whole) : BigInt.asUintN(64, whole);
-  return wrapped === whole ? narrowed(whole) : undefined;
+  return wrapped === whole ? toNumberIfSafe(whole) : undefined;
 }
 
 export function addInt(a: Int, b: Int): Int {
@@ -66,7 +66,7 @@ export function remainderInt(a: Int, b: Int): Int {
   return divisor === 0n ? 0 : toInt(BigInt(a) % divisor);
 }
 
-export function bitsOfInts(operator: "&" | "|" | "^", a: Int, b: Int): Int {
+export function applyBitwiseOperator(operator: "&" | "|" | "^", a: Int, b: Int): Int {
   const x = BigInt(a);
   const y = BigInt(b);
   return toInt(operator === "&" ? x & y : operator === "|" ? x | y : x ^ y);

@@ -41,7 +41,7 @@ export function mathArity(name: string): number {
   return Object.hasOwn(binary, name) ? 2 : 1;
 }
 
-export function keepsInteger(name: string): boolean {
+export function preservesIntegerType(name: string): boolean {
   return keepsIntegers.has(name);
 }
 

@@ -4,7 +4,7 @@
  * keeps the modified point. The steps, coefficients and convergence test match InfluxDB, because
  * holt_winters() would return different digits if the search stopped elsewhere.
  */
-import type { PausedWork } from "../select/plan/pacer.ts";
+import type { PausableWork } from "../select/plan/pacer.ts";
 
 const ITERATIONS_MAX = 1000;
 const REFLECTION = 1;
@@ -25,7 +25,7 @@ export interface NelderMeadOptions {
 type Objective = (point: Float64Array) => number;
 
 /** Minimizes `objective`, yielding after each step because evaluating it may be slow. */
-export function* minimize(objective: Objective, options: NelderMeadOptions): PausedWork<Minimum> {
+export function* minimize(objective: Objective, options: NelderMeadOptions): PausableWork<Minimum> {
   const corners = firstSimplex(options.start);
   const values = new Float64Array(corners.length);
   for (const [corner, point] of corners.entries()) {

@@ -3,10 +3,10 @@
  * The values are in time order and never null. There may be very many, so the functions are
  * generators that yield regularly.
  */
-import type { PausedWork } from "../select/plan/pacer.ts";
-import { sortPlaces } from "./paused-sort.ts";
+import type { PausableWork } from "../select/plan/pacer.ts";
+import { stableSortIndexes } from "./paused-sort.ts";
 import type { FieldValue } from "./point-function.ts";
-import { sortedPlaces } from "./unstable-sort.ts";
+import { unstableSortIndexes } from "./unstable-sort.ts";
 
 export function compareValues(a: FieldValue, b: FieldValue): number {
   return a < b ? -1 : a > b ? 1 : 0;
@@ -16,13 +16,13 @@ export function compareValues(a: FieldValue, b: FieldValue): number {
 const STEP = 16_384;
 
 /** Returns the middle value, the mean of the two middle values, or undefined if there are none. */
-export function* median(values: readonly FieldValue[]): PausedWork<number | undefined> {
+export function* median(values: readonly FieldValue[]): PausableWork<number | undefined> {
   const numbers = numbersOf(values);
   const compare =
     numbers === undefined
       ? (a: number, b: number) => compareValues(values[a] ?? 0, values[b] ?? 0)
       : (a: number, b: number) => (numbers[a] as number) - (numbers[b] as number);
-  const inOrder = yield* sortPlaces(placesOf(values), compare);
+  const inOrder = yield* stableSortIndexes(sequentialIndexes(values), compare);
   const middle = inOrder.length >> 1;
   const high = values[inOrder[middle] ?? -1];
   if (high === undefined) return undefined;
@@ -39,7 +39,7 @@ export function* median(values: readonly FieldValue[]): PausedWork<number | unde
 export function* mode(
   values: readonly FieldValue[],
   isLater: (a: number, b: number) => boolean,
-): PausedWork<FieldValue | undefined> {
+): PausableWork<FieldValue | undefined> {
   if (typeof values[0] === "boolean") {
     const trues = values.filter((value) => value === true).length;
     return trues * 2 >= values.length;
@@ -65,7 +65,7 @@ export function* mode(
 }
 
 /** Returns the sample standard deviation, or NaN for fewer than two values. */
-export function* standardDeviation(values: readonly FieldValue[]): PausedWork<number> {
+export function* standardDeviation(values: readonly FieldValue[]): PausableWork<number> {
   let mean = 0;
   for (const [i, value] of values.entries()) mean += (Number(value) - mean) / (i + 1);
   yield;
@@ -81,9 +81,9 @@ export function percentileRank(count: number, percent: number): number {
 }
 
 /** Returns the indexes of the values in ascending order, with ties ordered as in InfluxDB 1.x. */
-function* inValueOrder(values: readonly FieldValue[]): PausedWork<Uint32Array> {
+function* inValueOrder(values: readonly FieldValue[]): PausableWork<Uint32Array> {
   const numbers = numbersOf(values);
-  return yield* sortedPlaces(
+  return yield* unstableSortIndexes(
     values.length,
     numbers === undefined
       ? (a, b) => (values[a] as FieldValue) < (values[b] as FieldValue)
@@ -92,10 +92,10 @@ function* inValueOrder(values: readonly FieldValue[]): PausedWork<Uint32Array> {
 }
 
 /** Returns the index in `values` of the percentile, or -1 if there is none. */
-export function* percentilePlace(
+export function* percentileIndex(
   values: readonly FieldValue[],
   percent: number,
-): PausedWork<number> {
+): PausableWork<number> {
   const rank = percentileRank(values.length, percent);
   if (rank === -1) return -1;
   const places = yield* inValueOrder(values);
@@ -103,7 +103,7 @@ export function* percentilePlace(
 }
 
 /** Returns the index of the first occurrence of each distinct value, in input order. */
-export function* distinctPlaces(values: readonly FieldValue[]): PausedWork<number[]> {
+export function* distinctIndexes(values: readonly FieldValue[]): PausableWork<number[]> {
   const seen = new Set<FieldValue>();
   const places: number[] = [];
   for (const [place, value] of values.entries()) {
@@ -126,7 +126,7 @@ function numbersOf(values: readonly FieldValue[]): Float64Array | undefined {
   return numbers;
 }
 
-export function placesOf({ length }: { readonly length: number }): Uint32Array {
+export function sequentialIndexes({ length }: { readonly length: number }): Uint32Array {
   const places = new Uint32Array(length);
   for (let place = 0; place < length; place++) places[place] = place;
   return places;

@@ -1,16 +1,16 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { finishWork } from "../select/plan/pacer.ts";
-import { sortPlaces } from "./paused-sort.ts";
+import { runWithoutPausing } from "../select/plan/pacer.ts";
+import { stableSortIndexes } from "./paused-sort.ts";
 
-test("sortPlaces() is stable and agrees with toSorted()", () => {
+test("stableSortIndexes() is stable and agrees with toSorted()", () => {
   for (const count of [0, 1, 2, 4096, 4097, 8192, 12_289, 50_000]) {
     for (const kinds of [3, 1009, 1_000_003]) {
       const values = Array.from({ length: count }, (_, place) => (place * 7919) % kinds);
       const compare = (a: number, b: number): number => (values[a] ?? 0) - (values[b] ?? 0);
       const places = Uint32Array.from(values.keys());
       const expected = Array.from(places).toSorted(compare);
-      assert.deepEqual([...finishWork(sortPlaces(places, compare))], expected);
+      assert.deepEqual([...runWithoutPausing(stableSortIndexes(places, compare))], expected);
     }
   }
 });

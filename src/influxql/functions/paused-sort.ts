@@ -1,24 +1,27 @@
 /**
  * A merge sort that yields regularly. It sorts short runs directly and then merges them in steps.
  */
-import type { PausedWork } from "../select/plan/pacer.ts";
+import type { PausableWork } from "../select/plan/pacer.ts";
 
 /** The length of an initial run, which takes a millisecond or two to sort. */
-const RUN_PLACES = 4096;
+const RUN_LENGTH = 4096;
 const MERGED_PER_STEP = 16_384;
 
 type Compare = (a: number, b: number) => number;
 
 /** Sorts an array of indexes with `compare`. The sort is stable. */
-export function* sortPlaces(places: Uint32Array, compare: Compare): PausedWork<Uint32Array> {
+export function* stableSortIndexes(
+  places: Uint32Array,
+  compare: Compare,
+): PausableWork<Uint32Array> {
   const { length } = places;
-  for (let from = 0; from < length; from += RUN_PLACES) {
-    places.subarray(from, from + RUN_PLACES).sort(compare);
+  for (let from = 0; from < length; from += RUN_LENGTH) {
+    places.subarray(from, from + RUN_LENGTH).sort(compare);
     yield;
   }
   let source = places;
-  let target = length > RUN_PLACES ? new Uint32Array(length) : places;
-  for (let width = RUN_PLACES; width < length; width *= 2) {
+  let target = length > RUN_LENGTH ? new Uint32Array(length) : places;
+  for (let width = RUN_LENGTH; width < length; width *= 2) {
     for (let from = 0; from < length; from += 2 * width) {
       yield* merge(source, target, { from, width, compare });
     }
@@ -32,7 +35,7 @@ function* merge(
   source: Uint32Array,
   target: Uint32Array,
   { from, width, compare }: { readonly from: number; readonly width: number; compare: Compare },
-): PausedWork<void> {
+): PausableWork<void> {
   const middle = Math.min(from + width, source.length);
   const end = Math.min(middle + width, source.length);
   const place = (at: number): number => source[at] as number;

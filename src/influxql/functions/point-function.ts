@@ -2,7 +2,7 @@
  * The interface of functions that transform a time-ordered stream of points, such as derivative(),
  * elapsed() and moving_average(). Each instance serves one group of one query.
  */
-import type { PausedWork } from "../select/plan/pacer.ts";
+import type { PausableWork } from "../select/plan/pacer.ts";
 import type { Int } from "./int64.ts";
 
 /** A value of a field: integers are doubles or bigints (int64.ts). */
@@ -14,7 +14,7 @@ export interface PointFunction {
   /** Takes the next point; values are never null. */
   push(time: bigint, value: FieldValue, emit: EmitPoint): void;
   /** Called after the last point. It may return further work for the caller to run. */
-  end?(emit: EmitPoint): PausedWork<void> | void;
+  end?(emit: EmitPoint): PausableWork<void> | void;
 }
 
 /** Converts a field value for functions that compute with floats. */

@@ -32,7 +32,7 @@ interface OpenWindow {
   value: number;
 }
 
-export class TimeWeighted implements PointFunction {
+export class TimeWeightedFunction implements PointFunction {
   readonly #options: TimeWeightedOptions;
   readonly #start: bigint;
   readonly #end: bigint;

@@ -6,7 +6,7 @@
  * the previous one. difference and cumulative_sum preserve integers, which wrap as int64. In
  * descending order, derivative negates the elapsed time, but elapsed does not.
  */
-import { addInt, narrowed, subtractInt, toUnsigned } from "./int64.ts";
+import { addInt, toNumberIfSafe, subtractInt, toUnsigned } from "./int64.ts";
 import type { FieldValue, PointFunction } from "./point-function.ts";
 import { floatOf, intOf } from "./point-function.ts";
 
@@ -58,7 +58,7 @@ export function makeDifference(options: DifferenceOptions): PointFunction {
 
 /** Returns `to` minus `from`. For unsigned integers, the result is exact and may be negative. */
 function changeOf(to: FieldValue, from: FieldValue, options: DifferenceOptions): number | bigint {
-  if (options.isUnsigned === true) return narrowed(BigInt(to) - BigInt(from));
+  if (options.isUnsigned === true) return toNumberIfSafe(BigInt(to) - BigInt(from));
   return options.isInteger ? subtractInt(intOf(to), intOf(from)) : floatOf(to) - floatOf(from);
 }
 

@@ -1,13 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { finishWork } from "../select/plan/pacer.ts";
-import { sortedPlaces } from "./unstable-sort.ts";
+import { runWithoutPausing } from "../select/plan/pacer.ts";
+import { unstableSortIndexes } from "./unstable-sort.ts";
 
 const sorted = (values: readonly number[]): number[] => [
-  ...finishWork(sortedPlaces(values.length, (a, b) => Number(values[a]) < Number(values[b]))),
+  ...runWithoutPausing(
+    unstableSortIndexes(values.length, (a, b) => Number(values[a]) < Number(values[b])),
+  ),
 ];
 
-test("sortedPlaces() orders equal values as InfluxDB does", () => {
+test("unstableSortIndexes() orders equal values as InfluxDB does", () => {
   // The timestamps that influxd 1.6.7 returns from percentile() for each percentile.
   const cases = [
     [
@@ -25,7 +27,7 @@ test("sortedPlaces() orders equal values as InfluxDB does", () => {
   }
 });
 
-test("sortedPlaces() sorts values in any input order", () => {
+test("unstableSortIndexes() sorts values in any input order", () => {
   const shapes: Readonly<Record<string, (place: number) => number>> = {
     ascending: (place) => place,
     descending: (place) => -place,

@@ -5,7 +5,7 @@
  * short ranges, a median of samples as the pivot, and heapsort after too many bad pivots. The sort
  * yields between large steps.
  */
-import type { PausedWork } from "../select/plan/pacer.ts";
+import type { PausableWork } from "../select/plan/pacer.ts";
 
 /** Returns whether the element at index `a` sorts before the element at index `b`. */
 type IsLess = (a: number, b: number) => boolean;
@@ -24,7 +24,7 @@ const REPAIRS_MAX = 5;
 const PAUSE_MIN = 4096;
 
 /** Returns the indexes of `count` elements in sorted order. `isLess` takes the original indexes. */
-export function* sortedPlaces(count: number, isLess: IsLess): PausedWork<Uint32Array> {
+export function* unstableSortIndexes(count: number, isLess: IsLess): PausableWork<Uint32Array> {
   const places = Uint32Array.from({ length: count }, (_, place) => place);
   const sorter = new Sorter(places, isLess);
   yield* sorter.sort(0, count, 32 - Math.clz32(count));
@@ -32,17 +32,17 @@ export function* sortedPlaces(count: number, isLess: IsLess): PausedWork<Uint32A
 }
 
 class Sorter {
-  readonly #places: Uint32Array;
+  readonly #indexes: Uint32Array;
   readonly #isLessOf: IsLess;
   #swaps = 0;
 
   constructor(places: Uint32Array, isLess: IsLess) {
-    this.#places = places;
+    this.#indexes = places;
     this.#isLessOf = isLess;
   }
 
   /** Sorts the range from `a` to `b` (exclusive). After `badMax` bad pivots, it uses heapsort. */
-  *sort(a: number, b: number, badMax: number): PausedWork<void> {
+  *sort(a: number, b: number, badMax: number): PausableWork<void> {
     let isBalanced = true;
     let isPartitioned = true;
     for (;;) {
@@ -63,7 +63,7 @@ class Sorter {
       const mayBeSorted = isReversed || this.#swaps === 0;
       if (isBalanced && isPartitioned && mayBeSorted && this.#repair(a, b)) return;
       if (a > 0 && !this.#isLess(a - 1, pivot)) {
-        a = this.#passEqual(a, b, pivot);
+        a = this.#partitionEqual(a, b, pivot);
         continue;
       }
       const { middle, wasPartitioned } = this.#partition(a, b, pivot);
@@ -82,11 +82,11 @@ class Sorter {
   }
 
   #isLess(a: number, b: number): boolean {
-    return this.#isLessOf(this.#places[a] as number, this.#places[b] as number);
+    return this.#isLessOf(this.#indexes[a] as number, this.#indexes[b] as number);
   }
 
   #swap(a: number, b: number): void {
-    const places = this.#places;
+    const places = this.#indexes;
     const place = places[a] as number;
     places[a] = places[b] as number;
     places[b] = place;
@@ -105,7 +105,7 @@ class Sorter {
     for (let i = a, j = b - 1; i < j; i++, j--) this.#swap(i, j);
   }
 
-  *#heapSort(a: number, b: number): PausedWork<void> {
+  *#heapSort(a: number, b: number): PausableWork<void> {
     const count = b - a;
     for (let i = (count - 1) >> 1; i >= 0; i--) this.#siftDown(i, count, a);
     for (let i = count - 1; i >= 0; i--) {
@@ -185,7 +185,7 @@ class Sorter {
   /**
    * Moves the elements equal to the pivot (the minimum) to the front, and returns their end index.
    */
-  #passEqual(a: number, b: number, pivot: number): number {
+  #partitionEqual(a: number, b: number, pivot: number): number {
     this.#swap(a, pivot);
     let i = a + 1;
     let j = b - 1;

@@ -10,7 +10,7 @@ import type { SeriesChunk, Value } from "../../influxql/result.ts";
 import { sleep } from "../../ports/sleep.ts";
 import type { RespClient } from "./command.ts";
 import { ReplyWriter } from "./reply-writer.ts";
-import { isWholeType } from "../../influxql/column-type.ts";
+import { isIntegerType } from "../../influxql/column-type.ts";
 
 /** A client gets no more rows while it has more than this many unsent bytes. */
 const WAITING_BYTES_MAX = 1024 * 1024;
@@ -131,6 +131,6 @@ function writeValue(writer: ReplyWriter, value: Value, type: ColumnType): void {
   else if (typeof value === "string") writer.text(value);
   else if (typeof value === "boolean") writer.boolean(value);
   else if (typeof value === "bigint" && value >= 2n ** 63n) writer.bigNumber(value);
-  else if (typeof value === "bigint" || isWholeType(type)) writer.integer(value);
+  else if (typeof value === "bigint" || isIntegerType(type)) writer.integer(value);
   else writer.double(value);
 }

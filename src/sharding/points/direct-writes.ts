@@ -16,13 +16,13 @@ import { awaitAllWrites } from "../../base/outcome.ts";
 import type { Links, LinkService } from "../../cluster/links.ts";
 import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
 import type { StoredSlotMap } from "../../cluster/slot-map.ts";
-import { paceOn, Pacer } from "../../influxql/select/plan/pacer.ts";
+import { createPacingContext, Pacer } from "../../influxql/select/plan/pacer.ts";
 import { BatchBuilder } from "../../models/series/lines/batch-builder.ts";
-import { KnownLines } from "../../models/series/lines/known-lines.ts";
-import type { Lesson } from "../../models/series/lines/known-lines.ts";
+import { CachedLineParser } from "../../models/series/lines/known-lines.ts";
+import type { LineParserMetadata } from "../../models/series/lines/known-lines.ts";
 import type { LineSource } from "../../models/series/lines/line-source.ts";
 import type { LineWriter } from "../../models/series/lines/line-writer.ts";
-import { plainLines } from "../../models/series/lines/plain-lines.ts";
+import { normalizeLines } from "../../models/series/lines/plain-lines.ts";
 import { splitBatch } from "../../models/series/lines/split-batch.ts";
 import type { WriteBatch } from "../../models/series/lines/write-batch.ts";
 import { WriteReport } from "../../models/series/lines/write-report.ts";
@@ -56,7 +56,7 @@ interface Calls {
    * this process cannot resolve.
    */
   read(body: Body, heldId?: number): Pick<WriteReport, "read" | "stored"> | undefined;
-  learn(generation: string, lesson: Lesson): void;
+  learn(generation: string, lesson: LineParserMetadata): void;
 }
 
 export interface HeldBody {
@@ -92,7 +92,7 @@ export class DirectWrites {
     this.#service = parts.links.offer<Calls>("lines", {
       read: (_from, body, heldId) => {
         if (heldId === undefined) return reader.read(body);
-        const bytes = plainLines(must(this.#held.get(heldId)));
+        const bytes = normalizeLines(must(this.#held.get(heldId)));
         return reader.read({ ...body, bytes, isForeign: !isUtf8(bytes) });
       },
       learn: (_from, generation, lesson) => reader.knownIn(generation).learn(lesson),
@@ -190,7 +190,7 @@ export class DirectWrites {
 class BodyReader {
   readonly #parts: DirectWritesParts;
   readonly #batch = new BatchBuilder();
-  #known: { readonly generation: string; readonly lines: KnownLines } | undefined;
+  #known: { readonly generation: string; readonly lines: CachedLineParser } | undefined;
   #map = new SlotMap();
 
   constructor(parts: DirectWritesParts) {
@@ -201,9 +201,9 @@ class BodyReader {
     });
   }
 
-  knownIn(generation: string): KnownLines {
+  knownIn(generation: string): CachedLineParser {
     if (this.#known?.generation !== generation || this.#known.lines.groupCount > GROUPS_MAX) {
-      this.#known = { generation, lines: new KnownLines() };
+      this.#known = { generation, lines: new CachedLineParser() };
     }
     return this.#known.lines;
   }
@@ -215,7 +215,7 @@ class BodyReader {
     const lines = this.knownIn(body.generation);
     if (this.#map.version !== body.map.version) this.#map = new SlotMap(body.map);
     const map = this.#map;
-    const pacer = new Pacer(paceOn(clock));
+    const pacer = new Pacer(createPacingContext(clock));
     const source = { ...body, report: new WriteReport() };
     const parts: (readonly [number, WriteBatch])[] = [];
     for (let from = 0; from < body.bytes.length;) {

@@ -7,16 +7,16 @@ import type { Key } from "../../base/key.ts";
 import type { Links, LinkService } from "../../cluster/links.ts";
 import { META_SHARD, SlotMap } from "../../cluster/slot-map.ts";
 import { SerialQueue } from "../../engine/common/in-order.ts";
-import { HeldPart } from "../../influxql/held-memory.ts";
-import type { HeldMemory } from "../../influxql/held-memory.ts";
-import { paceOn, Pacer } from "../../influxql/select/plan/pacer.ts";
+import { MemoryScope } from "../../influxql/held-memory.ts";
+import type { MemoryAccount } from "../../influxql/held-memory.ts";
+import { createPacingContext, Pacer } from "../../influxql/select/plan/pacer.ts";
 import { deliveredKey } from "../../models/series/catalog/rows.ts";
-import { noSeries, uniteIds } from "../../models/series/index/series-ids.ts";
+import { emptySeriesIds, unionIds } from "../../models/series/index/series-ids.ts";
 import type { WriteBatch } from "../../models/series/lines/write-batch.ts";
 import { exportPoints } from "../../models/series/points/export-points.ts";
-import type { ExportedPiece, ExportRequest } from "../../models/series/points/export-points.ts";
-import { noteBrought } from "../../models/series/points/outbox-entry.ts";
-import type { Removal } from "../../models/series/points/removal-note.ts";
+import type { ExportedBatch, ExportRequest } from "../../models/series/points/export-points.ts";
+import { markForwardedChunk } from "../../models/series/points/outbox-entry.ts";
+import type { PointRemoval } from "../../models/series/points/removal-note.ts";
 import type { StorageView } from "../../models/series/points/view.ts";
 import type { Clock } from "../../ports/clock.ts";
 import type { Shard } from "../../shard/shard.ts";
@@ -40,7 +40,7 @@ export interface PointServiceParts {
   readonly clock: Clock;
   readonly models: SeriesModels;
   /** The memory budget, which is shared with this process's own queries. */
-  readonly memory: HeldMemory;
+  readonly memory: MemoryAccount;
   /** Whether `links` connects the replicas of one node, for stale reads. */
   readonly isCopy?: boolean;
 }
@@ -80,7 +80,7 @@ export function servePoints(parts: PointServiceParts): LinkService<PointCalls> {
     empty: (_from, what) => durably(own.emptyOf(what)),
     export: (_from, request) => exported(request, models),
     keepOnly: (_from, map) => cleanings.run(() => keepOnly(new SlotMap(map), parts)),
-    bytes: () => bytes.measure(paceOn(parts.clock).pause),
+    bytes: () => bytes.measure(createPacingContext(parts.clock).pause),
     open: (_from, view) => views.open(view),
     ask: (...[, view, name, asked]) => views.ask(view, name, asked),
     release: (_from, view) => views.release(view),
@@ -142,11 +142,11 @@ async function run(operation: (tx: Transaction) => void, { shard, models }: Poin
 }
 
 function write(tx: Transaction, batch: WriteBatch, { links, models }: PointServiceParts): void {
-  if (links.own === META_SHARD) noteBrought(tx);
+  if (links.own === META_SHARD) markForwardedChunk(tx);
   models.own.write(tx, batch);
 }
 
-function exported(request: ExportRequest, { storage }: SeriesModels): ExportedPiece {
+function exported(request: ExportRequest, { storage }: SeriesModels): ExportedBatch {
   const view = storage.view();
   try {
     return exportPoints(view, request);
@@ -162,7 +162,7 @@ async function keepOnly(map: SlotMap, { links, shard, models: { own } }: PointSe
   for (const window of await own.windows()) {
     const all = await own.seriesIn(window);
     const ids = all.filter((id) => map.ownerOf(seriesSlot(id)) !== links.own);
-    others.set(window.policyId, uniteIds([ids, others.get(window.policyId) ?? noSeries]));
+    others.set(window.policyId, unionIds([ids, others.get(window.policyId) ?? emptySeriesIds]));
   }
   for (const [policyId, seriesIds] of others) {
     await shard.execute((tx) => {
@@ -173,7 +173,7 @@ async function keepOnly(map: SlotMap, { links, shard, models: { own } }: PointSe
   await own.seal();
 }
 
-function pointsOf(removals: readonly Removal[]): IndividualPoints {
+function pointsOf(removals: readonly PointRemoval[]): IndividualPoints {
   const times = new Map<number, Set<bigint>>();
   for (const { time, seriesIds } of removals) {
     for (const id of seriesIds) times.set(id, (times.get(id) ?? new Set<bigint>()).add(time));
@@ -204,8 +204,8 @@ class OpenViews {
   async ask(number: number, name: PointViewMethod, asked: unknown): Promise<unknown> {
     const open = this.#open.get(number);
     if (open === undefined) throw this.#ended();
-    const pacer = new Pacer(paceOn(this.#parts.clock, open.abort.signal));
-    const memory = new HeldPart(this.#parts.memory);
+    const pacer = new Pacer(createPacingContext(this.#parts.clock, open.abort.signal));
+    const memory = new MemoryScope(this.#parts.memory);
     return handlePointViewRequest(name, asked, { view: open.view, pacer, memory }).finally(() =>
       memory.end(),
     );

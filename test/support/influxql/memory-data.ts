@@ -5,9 +5,9 @@ import { fieldType } from "../../../src/models/series/columns/field-type.ts";
 import type {
   PointBatch,
   ScanRange,
-  SeriesPlace,
+  SeriesLocation,
 } from "../../../src/models/series/columns/series-scan.ts";
-import { offsetOf, windowStartOf } from "../../../src/models/series/catalog/series-time.ts";
+import { windowOffsetOf, windowStartOf } from "../../../src/models/series/catalog/series-time.ts";
 import { toInt } from "../../../src/influxql/functions/int64.ts";
 import type { FieldValue } from "../../../src/influxql/functions/point-function.ts";
 import type {
@@ -143,7 +143,11 @@ export class MemoryData implements SelectData {
     return this.#series.get(seriesId)?.tags ?? [];
   }
 
-  *scan(place: SeriesPlace, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch> {
+  *scan(
+    place: SeriesLocation,
+    fieldIds: readonly number[],
+    range: ScanRange,
+  ): Iterable<PointBatch> {
     const series = this.#series.get(place.seriesId);
     const times = [...(series?.points.keys() ?? [])]
       .filter((time) => time >= range.from && time <= range.to)
@@ -163,7 +167,7 @@ export class MemoryData implements SelectData {
         to += 1;
       }
       const points = times.slice(from, to).map((time) => ({
-        offset: offsetOf(startHour, time),
+        offset: windowOffsetOf(startHour, time),
         values: series?.points.get(time) ?? new Map<number, FieldValue>(),
       }));
       batches.push(

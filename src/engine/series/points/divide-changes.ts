@@ -2,7 +2,7 @@
 import type { SlotMap } from "../../../cluster/slot-map.ts";
 import { splitBatch } from "../../../models/series/lines/split-batch.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
-import type { Removal } from "../../../models/series/points/removal-note.ts";
+import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { PointsDelete } from "./point-store.ts";
 import type { IndividualPoints } from "./point-views.ts";
 import { seriesSlot } from "./point-calls.ts";
@@ -70,10 +70,10 @@ export function splitDeleteByShard(
 }
 
 /** Groups the points to remove by time, in lists that each fit into one outbox entry. */
-export function* removalLists({ times, ...place }: IndividualPoints): Generator<Removal[]> {
+export function* removalLists({ times, ...place }: IndividualPoints): Generator<PointRemoval[]> {
   let byTime = new Map<bigint, number[]>();
   let count = 0;
-  const take = (): Removal[] => {
+  const take = (): PointRemoval[] => {
     const list = Array.from(byTime, ([time, seriesIds]) => ({ ...place, time, seriesIds }));
     byTime = new Map();
     count = 0;

@@ -12,8 +12,11 @@ import { CronosError } from "../../../base/errors.ts";
 import { keyU32, keyU48 } from "../../../base/key.ts";
 import type { Key } from "../../../base/key.ts";
 import { outcomeOfFailedCall } from "../../../base/outcome.ts";
-import { outboxPrefix, rangeOf } from "../../../models/series/catalog/rows.ts";
-import { decodeEntry, encodeEntry } from "../../../models/series/points/outbox-entry.ts";
+import { outboxPrefix, prefixKeyRange } from "../../../models/series/catalog/rows.ts";
+import {
+  decodeOutboxEntry,
+  encodeOutboxEntry,
+} from "../../../models/series/points/outbox-entry.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import { sleep } from "../../../ports/sleep.ts";
@@ -84,7 +87,7 @@ export class Outbox {
     this.#sizes.clear();
     this.#bytes = 0;
     this.#last = "";
-    const { start, end } = rangeOf(outboxPrefix);
+    const { start, end } = prefixKeyRange(outboxPrefix);
     for (const [key, value] of view.range(start, end)) this.#note(key, value.length);
     // Register the waiters again, so that they do not wait for entries that were rolled back.
     for (const { resolve, reject } of this.#waiters.splice(0)) {
@@ -108,7 +111,7 @@ export class Outbox {
         this.#sequence = 0;
       }
       const key = record + keyU32(this.#sequence++);
-      const value = encodeEntry(entry);
+      const value = encodeOutboxEntry(entry);
       at.put(key, value);
       at.onApplied(() => this.#note(key, value.length));
       at.onDurable(() => this.#scheduleRound());
@@ -171,7 +174,7 @@ export class Outbox {
     for (const key of this.#sizes.keys()) {
       const value = bytes < ROUND_BYTES ? shard.current.get(key) : undefined;
       if (value === undefined) break;
-      entries.push([key, decodeEntry(value)]);
+      entries.push([key, decodeOutboxEntry(value)]);
       bytes += value.length;
     }
     const [last] = entries.at(-1) ?? [];

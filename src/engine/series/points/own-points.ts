@@ -3,18 +3,18 @@ import { unlimitedMemory } from "../../../influxql/held-memory.ts";
 import { addConditionSlots } from "../../../influxql/select/plan/collect-slots.ts";
 import { bindMeasurement, fieldFinder } from "../../../influxql/select/plan/groups.ts";
 import { Pacer } from "../../../influxql/select/plan/pacer.ts";
-import type { Pace } from "../../../influxql/select/plan/pacer.ts";
-import type { Slot } from "../../../influxql/select/plan/plan.ts";
+import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
+import type { ValueSlot } from "../../../influxql/select/plan/plan.ts";
 import { Points } from "../../../influxql/select/plan/points.ts";
 import { compileFilter, reduceForTags } from "../../../influxql/select/plan/predicate.ts";
-import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
-import { timeAt } from "../../../models/series/catalog/series-time.ts";
+import type { WindowId } from "../../../models/series/catalog/rows.ts";
+import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { DeleteCondition } from "../../../models/series/points/deleter.ts";
 import type { DroppedPoints } from "../../../models/series/points/drop.ts";
-import { noteRemoval } from "../../../models/series/points/removal-note.ts";
+import { logPointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { SeriesStorage } from "../../../models/series/points/storage.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -63,11 +63,11 @@ export class LocalPointStore implements PointStore {
     await this.#storage.deletePoints({ ...what, where: where && deleteCondition(where) });
   }
 
-  async windows(policyId?: number): Promise<readonly WindowPlace[]> {
+  async windows(policyId?: number): Promise<readonly WindowId[]> {
     return this.#storage.windows(policyId);
   }
 
-  async seriesIn(at: WindowPlace): Promise<Uint32Array> {
+  async seriesIn(at: WindowId): Promise<Uint32Array> {
     const ids: number[] = [];
     for (let from = 0; ;) {
       const part = this.#storage.seriesIn(at, { from, limit: SERIES_PER_TICK });
@@ -87,7 +87,7 @@ export class LocalPointStore implements PointStore {
     const removed = new Map<bigint, number[]>();
     const matches = (batch: PointBatch, seriesId: number): Uint8Array => {
       return Uint8Array.from(batch.offsets(), (offset) => {
-        const time = timeAt(batch.startHour, offset);
+        const time = timeAtOffset(batch.startHour, offset);
         if (times.get(seriesId)?.has(time) !== true) return 0;
         const ids = removed.get(time);
         if (ids !== undefined) ids.push(seriesId);
@@ -96,7 +96,7 @@ export class LocalPointStore implements PointStore {
       });
     };
     const afterStep = (tx: Transaction): void => {
-      for (const [time, seriesIds] of removed) noteRemoval(tx, { ...place, time, seriesIds });
+      for (const [time, seriesIds] of removed) logPointRemoval(tx, { ...place, time, seriesIds });
       removed.clear();
     };
     await this.#storage.deletePoints({
@@ -127,7 +127,7 @@ export class LocalPointStore implements PointStore {
     return this.#shard.execute((tx) => operation(tx, this.#storage.windows(policyId)));
   }
 
-  async views(pace: Pace): Promise<PointViews> {
+  async views(pace: PacingContext): Promise<PointViews> {
     const view = this.#storage.view();
     const reading = { view, pacer: new Pacer(pace), memory: unlimitedMemory };
     return {
@@ -144,7 +144,7 @@ function deleteCondition({ condition, fields, tags }: FieldCondition): DeleteCon
     fields: new Map(fields.map(({ name, type }) => [name, fieldTypeName(type)])),
     tags: new Set<string>(),
   };
-  const slots: Slot[] = [];
+  const slots: ValueSlot[] = [];
   addConditionSlots(slots, condition);
   const binding = bindMeasurement({ fields, columns }, slots);
   const find = fieldFinder(slots, columns);

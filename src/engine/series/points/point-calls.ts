@@ -3,9 +3,9 @@ import { SLOT_COUNT } from "../../../base/crc16.ts";
 import type { Key } from "../../../base/key.ts";
 import type { Links, LinkService } from "../../../cluster/links.ts";
 import type { SlotMap, StoredSlotMap } from "../../../cluster/slot-map.ts";
-import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
+import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import type { ExportedPiece, ExportRequest } from "../../../models/series/points/export-points.ts";
+import type { ExportedBatch, ExportRequest } from "../../../models/series/points/export-points.ts";
 import type { OutboxEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { EmptySeriesRequest, PointsDelete } from "./point-store.ts";
 import type { PointViewMethod } from "./point-views.ts";
@@ -25,10 +25,10 @@ export interface PointCalls {
   /** This call and the next four correspond to methods of `PointStore`. */
   delete(what: PointsDelete): void;
   seal(): void;
-  windows(policyId: number | undefined): readonly WindowPlace[];
-  seriesIn(at: WindowPlace): Uint32Array;
+  windows(policyId: number | undefined): readonly WindowId[];
+  seriesIn(at: WindowId): Uint32Array;
   empty(what: EmptySeriesRequest): Uint32Array;
-  export(request: ExportRequest): ExportedPiece;
+  export(request: ExportRequest): ExportedBatch;
   /** Deletes the points of all series that the shard does not own in this map. */
   keepOnly(map: StoredSlotMap): void;
   /** Returns the stored bytes of each retention policy, by policy id. */

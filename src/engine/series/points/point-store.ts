@@ -4,8 +4,8 @@
  */
 import type { Expression } from "../../../influxql/ast.ts";
 import type { FieldInfo, Tags } from "../../../influxql/select-data.ts";
-import type { Pace } from "../../../influxql/select/plan/pacer.ts";
-import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
+import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
+import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { DroppedPoints } from "../../../models/series/points/drop.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
@@ -37,7 +37,7 @@ export interface FieldCondition {
 export interface EmptySeriesRequest {
   readonly seriesIds: Uint32Array;
   readonly policyIds: readonly number[];
-  readonly but?: WindowPlace | undefined;
+  readonly but?: WindowId | undefined;
 }
 
 export interface PointStore {
@@ -49,9 +49,9 @@ export interface PointStore {
   drop(tx: Transaction, what: DroppedPoints): void;
   seal(): Promise<void>;
   delete(what: PointsDelete): Promise<void>;
-  windows(policyId?: number): Promise<readonly WindowPlace[]>;
+  windows(policyId?: number): Promise<readonly WindowId[]>;
   /** Returns the ids of the series that have blocks in the window, in ascending order. */
-  seriesIn(at: WindowPlace): Promise<Uint32Array>;
+  seriesIn(at: WindowId): Promise<Uint32Array>;
   /**
    * Deletes individual points, and records in the log which of them existed. See removal-note.ts.
    */
@@ -66,8 +66,8 @@ export interface PointStore {
   ): Promise<T>;
   withWindows(
     policyId: number,
-    operation: (tx: Transaction, windows: readonly WindowPlace[]) => void,
+    operation: (tx: Transaction, windows: readonly WindowId[]) => void,
   ): Promise<void>;
   /** Opens snapshots that include all writes acknowledged so far. */
-  views(pace: Pace): Promise<PointViews>;
+  views(pace: PacingContext): Promise<PointViews>;
 }

@@ -8,7 +8,7 @@ import { replayable, rounds, seeds } from "../../../../test/support/torture.ts";
 import { must } from "../../../base/assert.ts";
 import type { PointShards } from "../../../influxql/point-shards.ts";
 import type { SelectContext } from "../../../influxql/result.ts";
-import { paceOn } from "../../../influxql/select/plan/pacer.ts";
+import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
 import { SeededRandom } from "../../../ports/seeded-random.ts";
 import { openSelectSnapshot } from "../state/open-to-select.ts";
 import { TagCache } from "../state/stored-select-data.ts";
@@ -31,7 +31,9 @@ async function opened(t: TestContext, count: number, bodies: readonly string[]) 
     if (at === 0) await all.until(models.points.seal());
   }
   const parts = { shard: shardParts.shard, models, tags: new TagCache(models.index) };
-  const open = await all.until(Promise.resolve(openSelectSnapshot(parts, paceOn(all.time))));
+  const open = await all.until(
+    Promise.resolve(openSelectSnapshot(parts, createPacingContext(all.time))),
+  );
   assert.equal(open.shards !== undefined, count > 1);
   const context = { ...contextOf(open.data), shards: open.shards };
   const run = (text: string, way: Partial<SelectContext> = {}): Promise<string[]> => {

@@ -5,14 +5,14 @@
 import { must } from "../../../base/assert.ts";
 import type { FoldRequest, PointShards, ScanRequest } from "../../../influxql/point-shards.ts";
 import { foldGroups, scanSeries } from "../../../influxql/select/run/read-for-query.ts";
-import type { ShardReading } from "../../../influxql/select/run/read-for-query.ts";
-import { timeAt } from "../../../models/series/catalog/series-time.ts";
+import type { ShardReadContext } from "../../../influxql/select/run/read-for-query.ts";
+import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import type { ScanRange } from "../../../models/series/columns/series-scan.ts";
-import type { ReadPart, StorageView } from "../../../models/series/points/view.ts";
+import type { ReadCostRequest, StorageView } from "../../../models/series/points/view.ts";
 import { exportPoints } from "../../../models/series/points/export-points.ts";
 import type { ExportRequest } from "../../../models/series/points/export-points.ts";
 
-export interface PointViewContext extends ShardReading {
+export interface PointViewContext extends ShardReadContext {
   readonly view: StorageView;
 }
 
@@ -61,7 +61,7 @@ export const pointViewHandlers = {
    * Estimates the cost of reading the series, for EXPLAIN. `files` is the maximum over all series.
    */
   async cost(
-    asked: SomeSeries & ReadPart & { readonly policyId: number },
+    asked: SomeSeries & ReadCostRequest & { readonly policyId: number },
     { view, pacer }: PointViewContext,
   ) {
     const { policyId, measurementId } = asked;
@@ -85,7 +85,7 @@ export const pointViewHandlers = {
       const stored = new Set<bigint>();
       for (const batch of view.scan({ ...place, seriesId }, [], rangeOfTimes(wanted))) {
         for (const offset of batch.offsets()) {
-          const time = timeAt(batch.startHour, offset);
+          const time = timeAtOffset(batch.startHour, offset);
           if (wanted.has(time)) stored.add(time);
         }
       }

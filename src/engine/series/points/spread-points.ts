@@ -10,12 +10,12 @@ import { awaitAllWrites } from "../../../base/outcome.ts";
 import { shardDownError } from "../../../cluster/links.ts";
 import type { LinkService } from "../../../cluster/links.ts";
 import type { SlotMap } from "../../../cluster/slot-map.ts";
-import { paceOn } from "../../../influxql/select/plan/pacer.ts";
-import type { Pace } from "../../../influxql/select/plan/pacer.ts";
+import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
+import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
 import { jsonBytes } from "../../../models/series/catalog/catalog-rows.ts";
-import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
+import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import { windowStart } from "../../../models/series/catalog/series-time.ts";
-import { uniteIds } from "../../../models/series/index/series-ids.ts";
+import { unionIds } from "../../../models/series/index/series-ids.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { DroppedPoints } from "../../../models/series/points/drop.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -40,7 +40,7 @@ const ASK_AGAIN_MS = 1_000;
 /** The series and windows that were written while a request to the shards was in flight. */
 interface ConcurrentWrites {
   readonly series: Set<number>;
-  readonly windows: Map<string, WindowPlace>;
+  readonly windows: Map<string, WindowId>;
 }
 
 export class ShardedPointStore implements PointStore {
@@ -196,7 +196,7 @@ export class ShardedPointStore implements PointStore {
     });
   }
 
-  async windows(policyId?: number): Promise<readonly WindowPlace[]> {
+  async windows(policyId?: number): Promise<readonly WindowId[]> {
     const all = await this.#askAll((service, shard) => service.call(shard, "windows", policyId));
     const windows = new Map(all.flat().map((window) => [nameOf(window), window]));
     return [...windows.values()].sort(
@@ -204,12 +204,15 @@ export class ShardedPointStore implements PointStore {
     );
   }
 
-  async seriesIn(at: WindowPlace): Promise<Uint32Array> {
-    return uniteIds(await this.#askAll((service, shard) => service.call(shard, "seriesIn", at)));
+  async seriesIn(at: WindowId): Promise<Uint32Array> {
+    return unionIds(await this.#askAll((service, shard) => service.call(shard, "seriesIn", at)));
   }
 
   async takeBack(points: IndividualPoints): Promise<void> {
-    const times = await findStoredPoints(await this.views(paceOn(this.#clock)), points);
+    const times = await findStoredPoints(
+      await this.views(createPacingContext(this.#clock)),
+      points,
+    );
     for (const removals of removalLists({ ...points, times })) {
       // If only one shard is left by now, the outbox must stay empty.
       if (!this.isInUse) return this.#local.takeBack(points);
@@ -230,7 +233,7 @@ export class ShardedPointStore implements PointStore {
       const found = await callOwningShards(owners, what.seriesIds, (shard, seriesIds) => {
         return service.call(shard, "empty", { ...what, seriesIds });
       });
-      const empty = uniteIds(found);
+      const empty = unionIds(found);
       return this.#shard.execute((tx) =>
         operation(
           tx,
@@ -250,7 +253,7 @@ export class ShardedPointStore implements PointStore {
     });
   }
 
-  async views({ signal }: Pace): Promise<PointViews> {
+  async views({ signal }: PacingContext): Promise<PointViews> {
     const service = await unlessAborted(this.#drainedAndReached(), signal);
     return openShardPointViews(service, { map: this.#map, view: ++this.#lastView, signal });
   }
@@ -273,7 +276,7 @@ export class ShardedPointStore implements PointStore {
 
   /** Runs `work`. Meanwhile all points go through the outbox and are recorded in `written`. */
   async #watching<T>(work: (written: ConcurrentWrites) => Promise<T>): Promise<T> {
-    const written = { series: new Set<number>(), windows: new Map<string, WindowPlace>() };
+    const written = { series: new Set<number>(), windows: new Map<string, WindowId>() };
     this.#watchers.add(written);
     try {
       await this.directWritesDone();
@@ -320,6 +323,6 @@ function note({ series, windows }: ConcurrentWrites, batch: WriteBatch): void {
   }
 }
 
-function nameOf({ policyId, startHour }: WindowPlace): string {
+function nameOf({ policyId, startHour }: WindowId): string {
   return `${policyId} ${startHour}`;
 }

@@ -1,8 +1,8 @@
 /** Implements SELECT … INTO by converting result rows to line protocol and writing them. */
-import type { Expression, SelectStatement, Target } from "../../../influxql/ast.ts";
+import type { Expression, SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
 import type { NamedGroup, SeriesChunk, Value } from "../../../influxql/result.ts";
-import { binColumn } from "../../../influxql/functions/histogram.ts";
-import { isTop } from "../../../influxql/functions/function-facts.ts";
+import { histogramBinColumn } from "../../../influxql/functions/histogram.ts";
+import { isTopOrBottom } from "../../../influxql/functions/function-facts.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
 import { escapeTag } from "../../../models/series/index/series-tags.ts";
@@ -58,7 +58,7 @@ export async function writeSelectInto(
 /** Converts the rows of a chunk to lines. Rows without any value are skipped. */
 export function linesForTarget(
   chunk: SeriesChunk,
-  target: Target,
+  target: IntoTarget,
   tagColumns: ReadonlySet<string>,
 ): string[] {
   const name = targetMeasurementName(chunk, target);
@@ -93,11 +93,11 @@ export function tagsOfRow(
 
 /** As in InfluxDB 1.x, a field that is passed to top() instead of a tag is not written. */
 function becomesTag({ columns, types }: SeriesChunk, at: number): boolean {
-  return types[at] === "tag" || columns[at] === binColumn;
+  return types[at] === "tag" || columns[at] === histogramBinColumn;
 }
 
 /** Returns the name of the measurement that a group's rows are written to. */
-export function targetMeasurementName({ name, tags }: NamedGroup, target: Target): string {
+export function targetMeasurementName({ name, tags }: NamedGroup, target: IntoTarget): string {
   const { splitBy } = target;
   if (target.isSameName) return name;
   if (splitBy === undefined) return target.name;
@@ -114,8 +114,8 @@ export function targetMeasurementName({ name, tags }: NamedGroup, target: Target
  */
 export function tagColumnsOf({ fields }: Pick<SelectStatement, "fields">): ReadonlySet<string> {
   const names = fields.flatMap(({ expression }) => {
-    if (anyExpression(expression, isHistogram)) return [binColumn];
-    if (expression.kind !== "call" || !isTop(expression)) return [];
+    if (anyExpression(expression, isHistogram)) return [histogramBinColumn];
+    if (expression.kind !== "call" || !isTopOrBottom(expression)) return [];
     return expression.args.slice(1, -1).flatMap((arg) => {
       return arg.kind === "reference" ? [arg.name] : [];
     });

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { HeldPart } from "../../../influxql/held-memory.ts";
+import { MemoryScope } from "../../../influxql/held-memory.ts";
 import { QueryMemory } from "./query-memory.ts";
 
 const MB = 1024 * 1024;
 
 test("hold() enforces the shared limit, and suggests a remedy", () => {
   const memory = new QueryMemory(10 * MB);
-  const one = new HeldPart(memory);
-  const two = new HeldPart(memory);
+  const one = new MemoryScope(memory);
+  const two = new MemoryScope(memory);
   one.hold(6 * MB);
   assert.throws(() => two.hold(5 * MB), {
     code: "TOO_LARGE",
@@ -24,7 +24,7 @@ test("hold() enforces the shared limit, and suggests a remedy", () => {
 
 test("hold() tries to evict idle queries before it fails", () => {
   const memory = new QueryMemory(10);
-  const idle = new HeldPart(memory);
+  const idle = new MemoryScope(memory);
   idle.hold(8);
   memory.onFull(() => false);
   memory.onFull(() => {

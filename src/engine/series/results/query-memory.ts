@@ -3,11 +3,11 @@
  * use. A query that needs more than is left fails, and the others continue.
  */
 import { CronosError } from "../../../base/errors.ts";
-import type { HeldMemory } from "../../../influxql/held-memory.ts";
+import type { MemoryAccount } from "../../../influxql/held-memory.ts";
 
 const MB = 1024 * 1024;
 
-export class QueryMemory implements HeldMemory {
+export class QueryMemory implements MemoryAccount {
   readonly #evictors: (() => boolean)[] = [];
   #bytesMax = 0;
   #held = 0;

@@ -1,5 +1,5 @@
 /** Counts the series, batches and points that a query scans, for EXPLAIN ANALYZE. */
-import type { AskedSeries, PointShards, ReadCount } from "../../../influxql/point-shards.ts";
+import type { RequestedSeries, PointShards, ReadCount } from "../../../influxql/point-shards.ts";
 import type { SelectData } from "../../../influxql/select-data.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 
@@ -32,7 +32,10 @@ export class ReadCounters {
 
   /** Wraps the shards so that their scans and folds are counted. */
   overShards(shards: PointShards): PointShards {
-    const counted = <T extends ReadCount>(asked: readonly AskedSeries[], answers: readonly T[]) => {
+    const counted = <T extends ReadCount>(
+      asked: readonly RequestedSeries[],
+      answers: readonly T[],
+    ) => {
       for (const [, id] of asked) this.#series.add(id);
       for (const { batches, points } of answers) {
         this.batches += batches;

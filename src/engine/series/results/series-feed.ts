@@ -17,17 +17,17 @@ import { decodeMutations } from "../../../log/mutation-codec.ts";
 import type { LogRecord } from "../../../log/log.ts";
 import { decodeChunk } from "../../../models/series/points/chunk.ts";
 import {
-  broughtKey,
+  forwardedMarkerKey,
   chunkPrefix,
   outboxPrefix,
   removalKey,
 } from "../../../models/series/catalog/rows.ts";
 import { readRemoval } from "../../../models/series/points/removal-note.ts";
-import type { Removal } from "../../../models/series/points/removal-note.ts";
-import { readSealed } from "../../../models/series/points/sealer.ts";
-import { writeAfter } from "../../../models/series/points/stored-writes.ts";
+import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
+import { readSealWatermark } from "../../../models/series/points/sealer.ts";
+import { readNextStoredWrite } from "../../../models/series/points/stored-writes.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import { decodeEntry } from "../../../models/series/points/outbox-entry.ts";
+import { decodeOutboxEntry } from "../../../models/series/points/outbox-entry.ts";
 import type { Shard } from "../../../shard/shard.ts";
 
 /**
@@ -40,7 +40,7 @@ export type SeriesFeedItem =
       readonly index: LogIndex;
       readonly batches: readonly WriteBatch[];
       /** The results that continuous queries retracted. */
-      readonly removals: readonly Removal[];
+      readonly removals: readonly PointRemoval[];
       /** The distinct pairs of retention policy and measurement that this item affects. */
       readonly places: readonly MeasurementInPolicy[];
       /** The approximate size of the item in memory. */
@@ -133,9 +133,9 @@ export class SeriesFeed {
   storedAfter(last: LogIndex): SeriesFeedItem | undefined {
     const { durable, durableIndex } = this.#shard;
     if (this.#isSharded()) return { kind: "gap", index: durableIndex };
-    const sealed = readSealed(durable).record;
+    const sealed = readSealWatermark(durable).record;
     if (sealed > last) return { kind: "gap", index: logIndex(sealed) };
-    const write = writeAfter(durable, last);
+    const write = readNextStoredWrite(durable, last);
     return write === undefined ? undefined : feedItemOf(logIndex(write.record), write.batches);
   }
 
@@ -366,7 +366,7 @@ function bytesOf({ rows, values, texts }: WriteBatch): number {
 
 function pointsOf(record: LogRecord): SeriesFeedItem | undefined {
   const batches: WriteBatch[] = [];
-  const removals: Removal[] = [];
+  const removals: PointRemoval[] = [];
   let isBrought = false;
   decodeMutations(record.body, {
     put: (key, value) => {
@@ -374,11 +374,11 @@ function pointsOf(record: LogRecord): SeriesFeedItem | undefined {
         if (!isBrought) batches.push(decodeChunk(value));
         isBrought = false;
       } else if (key.startsWith(outboxPrefix)) {
-        const entry = decodeEntry(value);
+        const entry = decodeOutboxEntry(value);
         if (entry.kind === "points") batches.push(entry.batch);
         if (entry.kind === "removals") for (const each of entry.removals) removals.push(each);
       } else if (key === removalKey) removals.push(readRemoval(value));
-      else if (key === broughtKey) isBrought = true;
+      else if (key === forwardedMarkerKey) isBrought = true;
     },
     delete: () => {},
     deleteRange: () => {},
@@ -390,7 +390,7 @@ function pointsOf(record: LogRecord): SeriesFeedItem | undefined {
 function feedItemOf(
   index: LogIndex,
   batches: readonly WriteBatch[],
-  removals: readonly Removal[] = [],
+  removals: readonly PointRemoval[] = [],
 ): SeriesFeedPoints {
   let bytes = batches.reduce((sum, batch) => sum + bytesOf(batch), 0);
   for (const { seriesIds } of removals) bytes += seriesIds.length * ROW_BYTES;
@@ -407,7 +407,7 @@ function feedItemOf(
 /** Returns the distinct pairs of retention policy and measurement in the batches and removals. */
 export function affectedMeasurements(
   batches: readonly WriteBatch[],
-  removals: readonly Removal[] = [],
+  removals: readonly PointRemoval[] = [],
 ): MeasurementInPolicy[] {
   const places = new Map<string, MeasurementInPolicy>();
   for (const { policyId, measurementId } of removals) {

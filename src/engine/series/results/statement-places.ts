@@ -9,7 +9,7 @@ import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import type { Measurement, SelectStatement, Source } from "../../../influxql/ast.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
-import { wholeFrom } from "../../../models/series/catalog/retention-policy.ts";
+import { dataCompleteFrom } from "../../../models/series/catalog/retention-policy.ts";
 import { TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 
 /** Returns true if a statement reads this measurement in this retention policy. */
@@ -89,7 +89,7 @@ export function sourcesRetainedFrom(
     const found = catalog.database(database === "" ? place.database : database);
     const name = database === "" && policy === "" ? place.policy : policy;
     const rules = found && catalog.policy(found, name);
-    const first = rules === undefined ? TIME_MIN : wholeFrom(rules, now);
+    const first = rules === undefined ? TIME_MIN : dataCompleteFrom(rules, now);
     if (first > kept) kept = first;
   }
   return kept;

@@ -14,13 +14,13 @@ import { MS_NS, SECOND_NS } from "../../../models/series/catalog/series-time.ts"
 import { BatchBuilder } from "../../../models/series/lines/batch-builder.ts";
 import type { LineSource } from "../../../models/series/lines/line-source.ts";
 import { LineWriter } from "../../../models/series/lines/line-writer.ts";
-import { plainLines } from "../../../models/series/lines/plain-lines.ts";
-import { precisionOf, timeOfMs } from "../../../models/series/catalog/precision.ts";
+import { normalizeLines } from "../../../models/series/lines/plain-lines.ts";
+import { precisionOf, pointTimeFromMs } from "../../../models/series/catalog/precision.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
 import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
-import { ensureGroup } from "../../../models/series/catalog/shard-groups.ts";
-import type { SeriesMaxima, SeriesQuota } from "../../../models/series/index/series-limits.ts";
-import { noMaxima } from "../../../models/series/index/series-limits.ts";
+import { ensureShardGroup } from "../../../models/series/catalog/shard-groups.ts";
+import type { CardinalityLimits, SeriesQuota } from "../../../models/series/index/series-limits.ts";
+import { noCardinalityLimits } from "../../../models/series/index/series-limits.ts";
 import type { PointTime } from "../../../models/series/catalog/precision.ts";
 import { WriteReport } from "../../../models/series/lines/write-report.ts";
 import type { Clock } from "../../../ports/clock.ts";
@@ -92,19 +92,19 @@ export class SeriesWriteService {
     readonly clock: Clock;
     readonly models: SeriesModels;
     /** The cardinality limits. By default there are none. */
-    readonly max?: SeriesMaxima;
+    readonly max?: CardinalityLimits;
   }) {
     this.#shard = options.shard;
     this.#clock = options.clock;
     this.#models = options.models;
-    this.writer = new LineWriter({ ...options.models, max: options.max ?? noMaxima });
+    this.writer = new LineWriter({ ...options.models, max: options.max ?? noCardinalityLimits });
   }
 
   limitSeries(quota: SeriesQuota): void {
     this.writer.limits.quota = quota;
   }
 
-  changeMaxima(max: SeriesMaxima): void {
+  changeMaxima(max: CardinalityLimits): void {
     this.writer.limits.changeMaxima(max);
   }
 
@@ -281,7 +281,7 @@ export class SeriesWriteService {
     const { catalog, storage } = this.#models;
     this.#shard.run((tx) => {
       catalog.beginGroups(tx, () => storage.windows());
-      for (const second of torn.newGroups) ensureGroup(tx, policy, second);
+      for (const second of torn.newGroups) ensureShardGroup(tx, policy, second);
     });
   }
 
@@ -298,14 +298,14 @@ export class SeriesWriteService {
     // Use the wall clock. The shard's time may be ahead, which would expire points early or
     // timestamp them in the future.
     const now = this.#clock.now();
-    const bytes = plainLines(lines);
+    const bytes = normalizeLines(lines);
     return {
       bytes,
       isForeign: !isUtf8(bytes),
       database,
       policy,
       precision,
-      now: timeOfMs(now, precision),
+      now: pointTimeFromMs(now, precision),
       oldest: oldestOf(policy, now),
       report: new WriteReport(),
     };

@@ -24,7 +24,7 @@ import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { planSelect } from "../../../influxql/select/plan/plan.ts";
 import { prepareSelect } from "../../../influxql/select/run/prepare-select.ts";
 import { findSeries } from "../../../influxql/select/plan/series-finder.ts";
-import { partsOf } from "../../../influxql/walk.ts";
+import { childExpressions } from "../../../influxql/walk.ts";
 import { HOUR_NS_BIG, TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { callOwningShards } from "../points/point-views.ts";
 import type { PointViews } from "../points/point-views.ts";
@@ -208,12 +208,12 @@ function readBy(call: Call): Expression {
 function columnsIn(expression: Expression): readonly Reference[] {
   if (expression.kind === "call" && !isMathFunction(expression.name)) return [];
   if (expression.kind === "reference") return expression.name === "time" ? [] : [expression];
-  return partsOf(expression).flatMap(columnsIn);
+  return childExpressions(expression).flatMap(columnsIn);
 }
 
 function referencesIn(expression: Expression): readonly Reference[] {
   if (expression.kind === "reference") return [expression];
-  return partsOf(expression).flatMap(referencesIn);
+  return childExpressions(expression).flatMap(referencesIn);
 }
 
 /** Annotates each field and tag in an expression with its type. */

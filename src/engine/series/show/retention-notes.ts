@@ -3,7 +3,7 @@ import type { Statement } from "../../../influxql/ast.ts";
 import { formatDuration } from "../../../influxql/duration.ts";
 import { printTime } from "../../../influxql/print-expression.ts";
 import { quoteName } from "../../../influxql/quote.ts";
-import { expiryOf } from "../../../models/series/catalog/retention-grace.ts";
+import { windowExpiryTime } from "../../../models/series/catalog/retention-grace.ts";
 import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
 import type { StatementMessage } from "../results/query-result.ts";
 import { databaseOf } from "../state/series-state.ts";
@@ -27,7 +27,7 @@ export function retentionWarnings(
     const ends = state.models.storage
       .windows(policy.id)
       .map(({ startHour }) => BigInt(startHour + windowHours) * HOUR_NS_BIG)
-      .filter((end) => expiryOf(policy, end) === grace.until);
+      .filter((end) => windowExpiryTime(policy, end) === grace.until);
     if (ends.length === 0) continue;
     const newest = ends.reduce((a, b) => (a > b ? a : b));
     const name = quoteName(policy.name);

@@ -6,10 +6,10 @@
 import type { StatementOf } from "../../../influxql/ast.ts";
 import type { Field, Measurement } from "../../../models/series/catalog/measurement.ts";
 import {
-  allSeconds,
-  fieldsIn,
-  groupsBetween,
-  keepsGroups,
+  fullSecondsRange,
+  fieldIdsInGroup,
+  shardGroupsBetween,
+  hasShardGroups,
 } from "../../../models/series/catalog/shard-groups.ts";
 import { fieldTypeName } from "../../../models/series/columns/field-type.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -55,11 +55,12 @@ export function* showFieldTypes(
 }
 
 function spansOf(view: ReadView, measurement: Measurement, policyId: number): Span[] {
-  if (!keepsGroups(view)) return measurement.newestFields.map((field) => ({ field, ...allTime }));
+  if (!hasShardGroups(view))
+    return measurement.newestFields.map((field) => ({ field, ...allTime }));
   const spans: Span[] = [];
   const last = new Map<number, Span>();
-  for (const group of groupsBetween(view, policyId, allSeconds)) {
-    for (const id of fieldsIn(view, group, measurement)) {
+  for (const group of shardGroupsBetween(view, policyId, fullSecondsRange)) {
+    for (const id of fieldIdsInGroup(view, group, measurement)) {
       const field = measurement.fields[id];
       const before = last.get(id);
       if (before?.to === group.from) before.to = group.to;

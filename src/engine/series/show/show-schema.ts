@@ -12,7 +12,7 @@ import type { Field, Measurement } from "../../../models/series/catalog/measurem
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import { intersectIds } from "../../../models/series/index/series-ids.ts";
-import { SeriesKeyWriter, textOf } from "../../../models/series/index/series-tags.ts";
+import { SeriesKeyWriter, fromBinaryString } from "../../../models/series/index/series-tags.ts";
 import { matchMeasurement } from "../state/match-measurement.ts";
 import { withoutFieldEqualities, mentionsTime, regexTester } from "../state/match-series.ts";
 import { SmallestStrings } from "../results/first-texts.ts";
@@ -161,7 +161,7 @@ export function* showSeries(
 
 function* seriesKeyRows(keys: readonly string[]): RowGroups {
   for (let start = 0; start < keys.length; start += ITEMS_PER_STEP) {
-    yield keys.slice(start, start + ITEMS_PER_STEP).map((key) => [textOf(key)]);
+    yield keys.slice(start, start + ITEMS_PER_STEP).map((key) => [fromBinaryString(key)]);
   }
 }
 
@@ -271,7 +271,8 @@ export function* tagPairs(
     const values = index.valuesOf(state.view, measurement.id, key);
     let pairs: (readonly [string, string])[] = [];
     for (let seen = 1; values.next(); seen++) {
-      if (ids === undefined || overlap(values.ids, ids)) pairs.push([key, textOf(values.value)]);
+      if (ids === undefined || overlap(values.ids, ids))
+        pairs.push([key, fromBinaryString(values.value)]);
       if (seen % ITEMS_PER_STEP !== 0) continue;
       yield pairs;
       pairs = [];

@@ -2,8 +2,8 @@
 import type { StatementOf } from "../../../influxql/ast.ts";
 import { printTime } from "../../../influxql/print-expression.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
-import { expiryOf } from "../../../models/series/catalog/retention-grace.ts";
-import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
+import { windowExpiryTime } from "../../../models/series/catalog/retention-grace.ts";
+import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
 import { goDuration, shortGoDuration } from "../results/go-duration.ts";
 import type { QueryCaller } from "../results/query-asker.ts";
@@ -160,7 +160,7 @@ interface InfluxShard {
  */
 export function windowsAsInfluxShards(
   { catalog }: SeriesStatementContext["models"],
-  windows: readonly WindowPlace[],
+  windows: readonly WindowId[],
 ): readonly InfluxShard[] {
   const starts = new Map<number, number[]>();
   for (const { policyId, startHour } of windows) {
@@ -176,14 +176,14 @@ export function windowsAsInfluxShards(
         const id = shards.length + 1;
         const name = { database, policy: policy.name, policyId: policy.id, startHour };
         // For a shard that never expires, InfluxDB 1.x shows its end time as the expiry.
-        shards.push({ id, ...name, start, end, expiry: expiryOf(policy, end) ?? end });
+        shards.push({ id, ...name, start, end, expiry: windowExpiryTime(policy, end) ?? end });
       }
     }
   }
   return shards;
 }
 
-export function showShards(state: SeriesStatementContext, windows: readonly WindowPlace[]): Tables {
+export function showShards(state: SeriesStatementContext, windows: readonly WindowId[]): Tables {
   const times = ["start_time", "end_time", "expiry_time"];
   const columns = ["id", "database", "retention_policy", "shard_group", ...times, "owners"];
   const shards = windowsAsInfluxShards(state.models, windows);
@@ -197,7 +197,7 @@ export function showShards(state: SeriesStatementContext, windows: readonly Wind
 
 export function showShardGroups(
   state: SeriesStatementContext,
-  windows: readonly WindowPlace[],
+  windows: readonly WindowId[],
 ): Tables {
   const times = ["start_time", "end_time", "expiry_time"];
   const rows = windowsAsInfluxShards(state.models, windows).map((shard): Cell[] => {

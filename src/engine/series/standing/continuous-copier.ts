@@ -8,7 +8,7 @@
  * harmless because the points overwrite themselves in the same order. A BACKFILL is copied first.
  */
 import { CronosError, toCronosError } from "../../../base/errors.ts";
-import type { Defined } from "../../../models/series/catalog/definitions.ts";
+import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
 import { SerialQueue } from "../../common/in-order.ts";
 import { queryStoppedError } from "./continuous-runner.ts";
 import type { StoredContinuousQuery } from "../state/definition-contents.ts";
@@ -40,7 +40,7 @@ export interface ContinuousCopierOptions extends FeedTaskOptions<StoredContinuou
   readonly plan: (text: string) => CopyPlan;
 }
 
-type Query = Defined<StoredContinuousQuery>;
+type Query = NamedDefinition<StoredContinuousQuery>;
 
 export class ContinuousCopier {
   readonly #options: ContinuousCopierOptions;

@@ -1,5 +1,5 @@
 /** Declares the database services that continuous queries depend on. */
-import type { SelectStatement, Target } from "../../../influxql/ast.ts";
+import type { SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import type { WriteReport } from "../../../models/series/lines/write-report.ts";
@@ -13,7 +13,7 @@ export interface TaggedTimestamps {
 
 /** Points of a measurement that a query writes to. */
 export interface TargetPoints {
-  readonly target: Target;
+  readonly target: IntoTarget;
   readonly name: string;
   readonly series: readonly TaggedTimestamps[];
 }

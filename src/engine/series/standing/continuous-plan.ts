@@ -5,15 +5,19 @@
 import { maxOf, minOf } from "../../../base/bigints.ts";
 import type { CreateContinuousQuery, SelectStatement } from "../../../influxql/ast.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
-import { periodOf, seamsOf } from "../../../influxql/seams.ts";
+import { restartPeriodOf, windowDependenciesOf } from "../../../influxql/seams.ts";
 import { selectAll } from "../../../influxql/select-all.ts";
 import { compileInterval } from "../../../influxql/select/compile/compile-interval.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
-import { isUniform, longestNs, windowOf } from "../../../influxql/select/compile/windows.ts";
+import {
+  hasUniformWindows,
+  maxWindowLengthNs,
+  windowOf,
+} from "../../../influxql/select/compile/windows.ts";
 import type { TimeInterval } from "../../../influxql/select/compile/windows.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import { DAY_NS, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
-import type { Removal } from "../../../models/series/points/removal-note.ts";
+import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { ContinuousIntervals, TimeSpan } from "./continuous-schedule.ts";
 import { readsOwnResults } from "./copy-circles.ts";
 import { computeContinuousWindows } from "./continuous-run.ts";
@@ -53,7 +57,7 @@ export interface ContinuousRunState {
    */
   readonly known: bigint;
   /** The source points that other queries have retracted. */
-  readonly removals: readonly Removal[];
+  readonly removals: readonly PointRemoval[];
 }
 
 /** Plans a stored CREATE CONTINUOUS QUERY statement. Throws if the query cannot currently run. */
@@ -159,7 +163,7 @@ function continuousIntervals(
 
 /** Aligns a scheduled span to the query's windows. Returns undefined if none of them has ended. */
 function groupsOver(interval: TimeInterval, span: TimeSpan, now: bigint): TimeSpan | undefined {
-  if (isUniform(interval)) return span;
+  if (hasUniformWindows(interval)) return span;
   const last = windowOf(interval, span.to - 1n);
   const from = windowOf(interval, span.from).start;
   const to = last.end <= now ? last.end : last.start;
@@ -181,9 +185,9 @@ function firstWithout(select: SelectStatement, interval: TimeInterval, time: big
   if (time === TIME_MIN) return time;
   const count = lookbackWindowCount(select);
   const whole = windowOf(interval, time - 1n).end;
-  const first = windowOf(interval, whole + count * longestNs(interval)).start;
-  if (seamsOf(select)?.isEndless !== true) return first;
-  return windowOf(periodOf(interval), first - 1n).end;
+  const first = windowOf(interval, whole + count * maxWindowLengthNs(interval)).start;
+  if (windowDependenciesOf(select)?.isEndless !== true) return first;
+  return windowOf(restartPeriodOf(interval), first - 1n).end;
 }
 
 /** Returns the time of the oldest point in the sources, or the current time if there is none. */

@@ -10,8 +10,8 @@ import { maxOf, minOf } from "../../../base/bigints.ts";
 import { CronosError } from "../../../base/errors.ts";
 import type { LogIndex } from "../../../base/ids.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import { batchOfRemoval } from "../../../models/series/points/removal-note.ts";
-import type { Removal } from "../../../models/series/points/removal-note.ts";
+import { removalToBatch } from "../../../models/series/points/removal-note.ts";
+import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import { latePointCutoff, mergeSpans } from "./continuous-schedule.ts";
 import type { ContinuousPlan, ContinuousRunState } from "./continuous-plan.ts";
@@ -81,7 +81,7 @@ export class ContinuousResults {
       note: ({ batches, removals, index }) => {
         for (const batch of batches) this.#markLateWindows(batch, index);
         for (const removal of removals)
-          this.#markLateWindows(batchOfRemoval(removal), index, removal);
+          this.#markLateWindows(removalToBatch(removal), index, removal);
       },
     });
     for (const query of this.#queries.list()) {
@@ -170,7 +170,7 @@ export class ContinuousResults {
    * Marks the computed windows that a batch affects. If `removal` is given, the batch stands for
    * retracted points.
    */
-  #markLateWindows(batch: WriteBatch, index: LogIndex, removal?: Removal): void {
+  #markLateWindows(batch: WriteBatch, index: LogIndex, removal?: PointRemoval): void {
     const first = earliestSecondOfBatch(batch);
     for (const query of this.#queries.list()) {
       const { ran, done } = query.content;

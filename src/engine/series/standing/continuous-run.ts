@@ -11,10 +11,10 @@
 import { maxOf, minOf } from "../../../base/bigints.ts";
 import type { SelectStatement } from "../../../influxql/ast.ts";
 import type { NamedGroup } from "../../../influxql/result.ts";
-import { gapOf, seamsOf } from "../../../influxql/seams.ts";
-import { longestNs, windowOf } from "../../../influxql/select/compile/windows.ts";
+import { maxBridgedGapNs, windowDependenciesOf } from "../../../influxql/seams.ts";
+import { maxWindowLengthNs, windowOf } from "../../../influxql/select/compile/windows.ts";
 import type { TimeInterval, TimeWindow } from "../../../influxql/select/compile/windows.ts";
-import type { Removal } from "../../../models/series/points/removal-note.ts";
+import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 import { windowResultWriter } from "./group-writer.ts";
 import type { WindowResultSource, ContinuousRunParts } from "./group-writer.ts";
@@ -36,7 +36,7 @@ export interface ContinuousRunRequest {
   /** The time before which windows may already have results. */
   readonly known: bigint;
   /** The source points that other queries have retracted. */
-  readonly removals: readonly Removal[];
+  readonly removals: readonly PointRemoval[];
 }
 
 /**
@@ -59,7 +59,7 @@ export async function computeContinuousWindows(
   };
   const mayLose = canLose || removals.length > 0;
   const own = { from: maxOf(span.from, open.from), to: span.to };
-  const seams = seamsOf(select);
+  const seams = windowDependenciesOf(select);
   if (seams === undefined) {
     if (own.from >= own.to) return undefined;
     const rowsOf: WindowResultSource["rowsOf"] = (part) => {
@@ -70,7 +70,7 @@ export async function computeContinuousWindows(
   // Ignore points in windows that are not computed yet. The runs for those windows will update this
   // span.
   const statement = restrictToTimeSpan(select, { to: open.to });
-  const gapNs = gapOf(interval);
+  const gapNs = maxBridgedGapNs(interval);
   let found: Promise<NamedGroup[]> | undefined;
   const changed = (): Promise<NamedGroup[]> => (found ??= changedIn(span));
   const writePart = (part: TimeSpan, wants?: Wants): Promise<string | undefined> => {
@@ -134,7 +134,7 @@ function* ringsAround(span: TimeSpan, { reached, open, interval }: RingLimits): 
   let { from } = span;
   let to = maxOf(span.to, open.from);
   for (let count = 1n; from > first || to < last;) {
-    const length = count * longestNs(interval);
+    const length = count * maxWindowLengthNs(interval);
     const earlier = { from: windowOf(interval, maxOf(from - length, first)).start, to: from };
     const later = { from: to, to: windowOf(interval, minOf(to + length, last) - 1n).end };
     if (from > first) yield earlier;

@@ -6,8 +6,8 @@ import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import { CronosError } from "../../../base/errors.ts";
 import { definitionKind, Definitions } from "../../../models/series/catalog/definitions.ts";
-import { noteRemoval } from "../../../models/series/points/removal-note.ts";
-import type { Removal } from "../../../models/series/points/removal-note.ts";
+import { logPointRemoval } from "../../../models/series/points/removal-note.ts";
+import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import { SeriesStorage } from "../../../models/series/points/storage.ts";
 import { SimulatedClock } from "../../../ports/simulated-clock.ts";
 import { LATE_DELAY_MS, RECOMPUTE_PAUSE_MS_MAX, RETRY_MS } from "./continuous-results.ts";
@@ -26,7 +26,7 @@ class Fixture {
   readonly runs: string[] = [];
   readonly warnings: string[] = [];
   /** The removals that were passed to the last run. */
-  removals: readonly Removal[] = [];
+  removals: readonly PointRemoval[] = [];
   failure: Error | undefined;
   firstPast: bigint | undefined;
   /** Runs do not finish until this promise resolves. */
@@ -236,7 +236,7 @@ test("ContinuousRunner reads retracted points again after a crash", async () => 
   await before.pass(5 * minuteMs + 29_500);
   const time = BigInt(start + 2 * minuteMs) * 1_000_000n;
   const removal = { policyId: 1, measurementId: SOURCE, time, seriesIds: [7] };
-  await before.parts.shard.execute((tx) => noteRemoval(tx, removal));
+  await before.parts.shard.execute((tx) => logPointRemoval(tx, removal));
   await before.pass(0);
   // A scheduled run saves the row before the late points are processed.
   await before.pass(500);

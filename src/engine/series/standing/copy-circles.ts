@@ -3,7 +3,7 @@
  * be recomputed from their own results. It compares statements, so it also works for measurements
  * that do not exist yet.
  */
-import type { Measurement, SelectStatement, Target } from "../../../influxql/ast.ts";
+import type { Measurement, SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
 import { regexTester } from "../state/match-series.ts";
 import { measurementsIn } from "../results/statement-places.ts";
 import { fieldsRead, fieldsWritten, mayShareName } from "./statement-fields.ts";
@@ -45,7 +45,7 @@ function feeds(from: SelectStatement, to: SelectStatement): boolean {
  * Returns the measurement that a target writes. A name that includes a tag value becomes a prefix
  * pattern.
  */
-function writtenName({ name, splitBy }: Target): Named {
+function writtenName({ name, splitBy }: IntoTarget): Named {
   if (splitBy === undefined) return { name };
   const source = `^${name.replaceAll(/[^\w]/g, "\\$&")}(\\.|$)`;
   return { name, regex: { kind: "regex", source } };

@@ -4,7 +4,7 @@
  * write is handled at least once.
  */
 import { logIndex } from "../../../base/ids.ts";
-import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
+import type { NamedDefinition, Definitions } from "../../../models/series/catalog/definitions.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { BatchingFeedReader } from "../results/gathered-feed.ts";
@@ -24,14 +24,14 @@ export interface FeedTaskOptions<Content extends object> {
    * Returns why a task may not run now, or undefined if it may. Call changed() when the result
    * changes.
    */
-  readonly refusal?: (work: Omit<Defined<Content>, "content">) => string | undefined;
+  readonly refusal?: (work: Omit<NamedDefinition<Content>, "content">) => string | undefined;
   /** Formats a task's name for messages. */
   readonly shown: FormatDefinitionName;
   readonly warn: (message: string) => void;
 }
 
 export abstract class FeedConsumer<Content extends object> {
-  readonly definition: Defined<Content>;
+  readonly definition: NamedDefinition<Content>;
   protected readonly reader: BatchingFeedReader;
   /** The feed position that is saved in the definition's row. */
   protected saved: number;
@@ -44,7 +44,7 @@ export abstract class FeedConsumer<Content extends object> {
 
   constructor(
     options: FeedTaskOptions<Content>,
-    definition: Defined<Content>,
+    definition: NamedDefinition<Content>,
     { saved, reads }: { readonly saved: number; readonly reads?: SourcePredicate },
   ) {
     this.#options = options;

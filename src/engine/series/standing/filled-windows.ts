@@ -15,7 +15,7 @@ import { CronosError } from "../../../base/errors.ts";
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
-import { havingTest } from "../../../influxql/select/run/row-filter.ts";
+import { compileHaving } from "../../../influxql/select/run/row-filter.ts";
 import { HOUR_NS_BIG } from "../../../models/series/catalog/series-time.ts";
 import type { TimeSpan } from "./continuous-schedule.ts";
 
@@ -203,11 +203,11 @@ async function* meetingHaving(
   makePlan: () => SelectPlan,
 ): AsyncGenerator<SeriesChunk, undefined> {
   let plan: SelectPlan | undefined;
-  let meets: ReturnType<typeof havingTest>;
+  let meets: ReturnType<typeof compileHaving>;
   for await (const chunk of chunks) {
     // Plan only once a row exists, because a wildcard has no columns without data.
     plan ??= makePlan();
-    meets ??= havingTest(plan);
+    meets ??= compileHaving(plan);
     // Match columns by name, because a fill row may date from when a wildcard had fewer columns.
     const places = plan.columns.map((name) => chunk.columns.indexOf(name));
     const rows = chunk.rows.filter((row) => meets?.(places.map((at) => row[at] ?? null)));

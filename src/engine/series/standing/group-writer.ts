@@ -3,9 +3,9 @@
  * are no longer produced (stale-results.ts).
  */
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
-import { factsOf } from "../../../influxql/functions/function-facts.ts";
+import { functionTraitsOf } from "../../../influxql/functions/function-facts.ts";
 import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
-import { isUniform, windowOf } from "../../../influxql/select/compile/windows.ts";
+import { hasUniformWindows, windowOf } from "../../../influxql/select/compile/windows.ts";
 import type { TimeInterval } from "../../../influxql/select/compile/windows.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
 import type { StatementDefaults } from "../results/statement-places.ts";
@@ -57,7 +57,7 @@ export function windowResultWriter(
     let refused: string | undefined;
     let count = 1n;
     for (let { from } = groups; from < groups.to;) {
-      const most = isUniform(interval) ? from + count * interval.ns : groups.to;
+      const most = hasUniformWindows(interval) ? from + count * interval.ns : groups.to;
       const part = { from, to: most < groups.to ? most : groups.to };
       const results = new StaleResultRemover(into, columns, tagColumns);
       const { message } = await writeSelectInto(results.noted(rowsOf(part)), select, parts.write);
@@ -78,6 +78,6 @@ export function windowResultWriter(
 /** Returns true for a function such as top(), whose rows keep the timestamps of their points. */
 function picksPoints(part: Expression): boolean {
   if (part.kind !== "call") return false;
-  const { kind, returnsRows } = factsOf(part);
+  const { kind, returnsRows } = functionTraitsOf(part);
   return kind === "selector" && returnsRows === true;
 }

@@ -5,13 +5,13 @@
  * the log again.
  */
 import type { LogIndex } from "../../../base/ids.ts";
-import type { Removal } from "../../../models/series/points/removal-note.ts";
+import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 
 /** The maximum number of pending retracted points per query. */
 export const REMOVED_POINTS_MAX = 1_000_000;
 
 interface Waiting {
-  readonly notes: { readonly index: LogIndex; readonly removal: Removal }[];
+  readonly notes: { readonly index: LogIndex; readonly removal: PointRemoval }[];
   points: number;
 }
 
@@ -20,7 +20,7 @@ export class PendingRetractions {
   readonly #waiting = new Map<string, Waiting>();
 
   /** Queues a retraction. Returns false if too many are pending. */
-  add(query: string, removal: Removal, index: LogIndex): boolean {
+  add(query: string, removal: PointRemoval, index: LogIndex): boolean {
     const waiting = this.#waiting.get(query) ?? { notes: [], points: 0 };
     if (waiting.points >= REMOVED_POINTS_MAX) return false;
     waiting.notes.push({ index, removal });
@@ -29,7 +29,7 @@ export class PendingRetractions {
     return true;
   }
 
-  of(query: string): readonly Removal[] {
+  of(query: string): readonly PointRemoval[] {
     return this.#waiting.get(query)?.notes.map(({ removal }) => removal) ?? [];
   }
 

@@ -1,5 +1,5 @@
 /** Describes why a target rejected the results of a continuous query, and suggests a fix. */
-import type { Target } from "../../../influxql/ast.ts";
+import type { IntoTarget } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import { fieldTypeNames } from "../../../models/series/columns/field-type.ts";
 
@@ -10,7 +10,10 @@ export interface TargetRejection {
 }
 
 /** Classifies the error message of a write, and appends a hint if there is one. */
-export function parseTargetRejection(message: string, target: Target | undefined): TargetRejection {
+export function parseTargetRejection(
+  message: string,
+  target: IntoTarget | undefined,
+): TargetRejection {
   const canPass = !message.startsWith("partial write: points beyond retention policy");
   return { message: message + helpFor(message, target), canPass };
 }
@@ -18,7 +21,7 @@ export function parseTargetRejection(message: string, target: Target | undefined
 /**
  * Returns a hint with the statement that resolves a field type conflict, or "" for other errors.
  */
-function helpFor(message: string, target: Target | undefined): string {
+function helpFor(message: string, target: IntoTarget | undefined): string {
   const conflict = /field type conflict: input field "(.*)" on measurement "(.*)" is type (\w+),/s;
   const [, field, name, named] = conflict.exec(message) ?? [];
   if (field === undefined || name === undefined || target === undefined) return "";

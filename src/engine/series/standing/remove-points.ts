@@ -1,6 +1,6 @@
 /** Finds and deletes individual points in a continuous query's target, such as outdated results. */
-import { paceOn } from "../../../influxql/select/plan/pacer.ts";
-import { binaryOf } from "../../../models/series/index/series-tags.ts";
+import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
+import { toBinaryString } from "../../../models/series/index/series-tags.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { findStoredPoints } from "../points/point-views.ts";
@@ -22,7 +22,7 @@ export async function findPoints(
   const { series, ...asked } = idsOf(points, parts);
   if (series.size === 0) return [];
   const stored = await findStoredPoints(
-    await parts.models.points.views(paceOn(parts.clock)),
+    await parts.models.points.views(createPacingContext(parts.clock)),
     asked,
   );
   return [...series].flatMap(([id, { tags }]) => {
@@ -53,7 +53,9 @@ function idsOf({ target, name, series }: TargetPoints, parts: PointParts): Store
   const found = new Map<number, TaggedTimestamps>();
   for (const each of measurementId === undefined ? [] : series) {
     const present = each.tags.filter(([, value]) => value !== "");
-    const stored = present.map(([key, value]) => [binaryOf(key), binaryOf(value)] as const);
+    const stored = present.map(
+      ([key, value]) => [toBinaryString(key), toBinaryString(value)] as const,
+    );
     const id = index.look(parts.shard.tip, measurementId ?? 0, stored);
     if (typeof id === "number") found.set(id, each);
   }

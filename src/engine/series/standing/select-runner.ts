@@ -5,12 +5,12 @@
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import { executeSelect } from "../../../influxql/execute-select.ts";
-import { planAlone } from "../../../influxql/plan-alone.ts";
-import { listGroups, reachOf } from "../../../influxql/survey-select.ts";
-import type { Reach } from "../../../influxql/survey-select.ts";
-import { warnOfMistakes } from "../../../influxql/warn-of-mistakes.ts";
+import { planWithoutRunning } from "../../../influxql/plan-alone.ts";
+import { listGroups, findAffectedWindows } from "../../../influxql/survey-select.ts";
+import type { AffectedWindows } from "../../../influxql/survey-select.ts";
+import { findLikelyMistakes } from "../../../influxql/warn-of-mistakes.ts";
 import type { Expression, SelectStatement } from "../../../influxql/ast.ts";
-import type { HeldMemory } from "../../../influxql/held-memory.ts";
+import type { MemoryAccount } from "../../../influxql/held-memory.ts";
 import type {
   NamedGroup,
   SeamlessSpan,
@@ -19,13 +19,13 @@ import type {
   SeriesChunk,
 } from "../../../influxql/result.ts";
 import type { MeasurementInfo, SelectData } from "../../../influxql/select-data.ts";
-import { paceOn } from "../../../influxql/select/plan/pacer.ts";
+import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { SelectPlan } from "../../../influxql/select/plan/plan.ts";
 import { findSeries } from "../../../influxql/select/plan/series-finder.ts";
 import { MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
-import { batchOfRemoval } from "../../../models/series/points/removal-note.ts";
-import type { Removal } from "../../../models/series/points/removal-note.ts";
+import { removalToBatch } from "../../../models/series/points/removal-note.ts";
+import type { PointRemoval } from "../../../models/series/points/removal-note.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { Random } from "../../../ports/random.ts";
 import type { Shard } from "../../../shard/shard.ts";
@@ -54,7 +54,7 @@ export interface SelectRunnerOptions {
   readonly random: Random;
   readonly models: SeriesModels;
   /** The memory budget that all queries share. */
-  readonly queryMemory: HeldMemory;
+  readonly queryMemory: MemoryAccount;
 }
 
 export class SelectRunner {
@@ -96,12 +96,12 @@ export class SelectRunner {
     statement: SelectStatement,
     place: StatementDefaults,
     { seamless, groups }: { seamless: SeamlessSpan; groups: readonly NamedGroup[] },
-  ): Promise<Reach> {
+  ): Promise<AffectedWindows> {
     const { data, shards, release } = await this.#open();
     try {
       const span = { start: seamless.from, end: seamless.to };
       const context = { ...this.#context(data, place), shards, seamless };
-      return await reachOf(statement, context, { span, groups });
+      return await findAffectedWindows(statement, context, { span, groups });
     } finally {
       release();
     }
@@ -111,20 +111,20 @@ export class SelectRunner {
   groupsOf(
     statement: SelectStatement,
     place: StatementDefaults,
-    removals: readonly Removal[],
+    removals: readonly PointRemoval[],
   ): Promise<NamedGroup[]> {
-    const data = this.#batchData(removals.map(batchOfRemoval));
+    const data = this.#batchData(removals.map(removalToBatch));
     return listGroups(statement, this.#context(data, place));
   }
 
   /** Returns warnings about likely mistakes in a statement, without running it. */
   mistakes(statement: SelectStatement, place: StatementDefaults): readonly string[] {
-    return this.#withContext(place, (context) => warnOfMistakes(statement, context));
+    return this.#withContext(place, (context) => findLikelyMistakes(statement, context));
   }
 
   /** Plans a statement against the current schema. */
   plan(statement: SelectStatement, place: StatementDefaults): SelectPlan {
-    return this.#withContext(place, (context) => planAlone(statement, context));
+    return this.#withContext(place, (context) => planWithoutRunning(statement, context));
   }
 
   #withContext<T>(place: StatementDefaults, use: (context: SelectContext) => T): T {
@@ -139,7 +139,10 @@ export class SelectRunner {
   #open(signal?: CancelSignal): SelectSnapshot | Promise<SelectSnapshot> {
     const { models, clock } = this.#options;
     const open = () =>
-      openSelectSnapshot({ ...this.#options, tags: this.#tags }, paceOn(clock, signal));
+      openSelectSnapshot(
+        { ...this.#options, tags: this.#tags },
+        createPacingContext(clock, signal),
+      );
     // Wait for direct writes that began before the query was defined, because they bypass the feed.
     return models.spread.directWritesDone()?.then(open) ?? open();
   }
@@ -217,7 +220,7 @@ export class SelectRunner {
   #context(data: SelectData, { database, policy }: StatementDefaults): SelectContext {
     const { clock, random, queryMemory } = this.#options;
     return {
-      ...paceOn(clock),
+      ...createPacingContext(clock),
       data,
       database,
       policy,

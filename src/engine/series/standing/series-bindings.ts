@@ -5,7 +5,7 @@ import { toCronosError } from "../../../base/errors.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
 import type { Delivery } from "../../../models/events/groups/group.ts";
 import { decodeEvent } from "../../../models/events/messages/stored-event.ts";
-import type { Defined } from "../../../models/series/catalog/definitions.ts";
+import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
 import type { Timer } from "../../../ports/clock.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { BindingRunner, BindingMember } from "../../events/binding-runner.ts";
@@ -38,13 +38,17 @@ export interface SeriesBindingsOptions extends Omit<
 > {
   readonly model: EventsModel;
   /** Parses a binding's statement. */
-  readonly plan: (binding: Defined<StoredSeriesBinding>) => BindingPlan;
+  readonly plan: (binding: NamedDefinition<StoredSeriesBinding>) => BindingPlan;
   /** Writes lines with times in ns into the binding's target. Must not throw. */
-  readonly write: (tx: Transaction, binding: Defined<StoredSeriesBinding>, lines: string) => void;
+  readonly write: (
+    tx: Transaction,
+    binding: NamedDefinition<StoredSeriesBinding>,
+    lines: string,
+  ) => void;
   /** Returns why the binding's target cannot be written now, or undefined if it can. */
-  readonly check: (binding: Defined<StoredSeriesBinding>) => string | undefined;
+  readonly check: (binding: NamedDefinition<StoredSeriesBinding>) => string | undefined;
   /** Throws LIMIT_EXCEEDED if the target has used up its quota. The events then wait. */
-  readonly checkRoom: (binding: Defined<StoredSeriesBinding>) => void;
+  readonly checkRoom: (binding: NamedDefinition<StoredSeriesBinding>) => void;
 }
 
 export class SeriesBindings {
@@ -82,7 +86,7 @@ export class SeriesBindings {
   };
 
   /** Returns why a binding is waiting, or why its last event could not be written. */
-  problemOf({ databaseId, name }: Omit<Defined<unknown>, "content">): string | undefined {
+  problemOf({ databaseId, name }: Omit<NamedDefinition<unknown>, "content">): string | undefined {
     for (const bound of this.#runner.running.values()) {
       const { binding } = bound;
       if (binding.databaseId === databaseId && binding.name === name) return bound.problem;
@@ -100,7 +104,7 @@ export class SeriesBindings {
 /** Runs one binding as a member of its consumer group. */
 class BoundTopic {
   readonly #options: SeriesBindingsOptions;
-  readonly binding: Defined<StoredSeriesBinding>;
+  readonly binding: NamedDefinition<StoredSeriesBinding>;
   problem: string | undefined;
   readonly #plan: BindingPlan;
   readonly #times: PointTimeAllocator;
@@ -110,7 +114,7 @@ class BoundTopic {
   #hasEnded = false;
   #isStopped = false;
 
-  constructor(options: SeriesBindingsOptions, binding: Defined<StoredSeriesBinding>) {
+  constructor(options: SeriesBindingsOptions, binding: NamedDefinition<StoredSeriesBinding>) {
     this.#options = options;
     this.binding = binding;
     this.#plan = options.plan(binding);

@@ -8,7 +8,7 @@ import { parseQuery } from "../../../influxql/parse.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { splitCondition } from "../../../influxql/select/compile/time-condition.ts";
 import type { EventsModel } from "../../../models/events/events-model.ts";
-import type { Defined, Definitions } from "../../../models/series/catalog/definitions.ts";
+import type { NamedDefinition, Definitions } from "../../../models/series/catalog/definitions.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import { MS_NS } from "../../../models/series/catalog/series-time.ts";
@@ -129,7 +129,7 @@ export class SeriesTasks {
     const { continuousQueries, subscriptions, bindings } = this.#options.models;
     const report = (
       kind: SeriesTaskKind,
-      each: Pick<Defined<unknown>, "databaseId" | "name">,
+      each: Pick<NamedDefinition<unknown>, "databaseId" | "name">,
       state: SeriesTaskStatus | undefined,
     ): SeriesTaskReport => {
       const { name: database } = this.#databaseOf(each.databaseId);
@@ -303,7 +303,7 @@ export class SeriesTasks {
     });
   }
 
-  #writeBound(tx: Transaction, binding: Defined<StoredSeriesBinding>, text: string): void {
+  #writeBound(tx: Transaction, binding: NamedDefinition<StoredSeriesBinding>, text: string): void {
     const { writes, warn } = this.#options;
     const { name: database } = this.#databaseOf(binding.databaseId);
     const { policy } = bindingPlan(binding);
@@ -326,7 +326,9 @@ export class SeriesTasks {
   }
 }
 
-function bindingPlan({ content }: Defined<StoredSeriesBinding>): BindingPlan & { policy: string } {
+function bindingPlan({
+  content,
+}: NamedDefinition<StoredSeriesBinding>): BindingPlan & { policy: string } {
   const [statement] = parseQuery(content.text);
   if (statement?.kind !== "create binding") {
     throw new QueryError("row of a binding has no such statement");

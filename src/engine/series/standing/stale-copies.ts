@@ -10,7 +10,7 @@
  * decide, because a write may contain only some fields of a point, and several series or queries
  * may write to the same target point.
  */
-import type { SelectStatement, Target } from "../../../influxql/ast.ts";
+import type { SelectStatement, IntoTarget } from "../../../influxql/ast.ts";
 import { printStatement } from "../../../influxql/print-statement.ts";
 import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
 import { compileInterval } from "../../../influxql/select/compile/compile-interval.ts";
@@ -30,11 +30,11 @@ interface CandidateSeries extends NamedGroup {
 
 /** Collects the target points that may have to be deleted. */
 export class StaleCopyCandidates {
-  readonly #target: Target;
+  readonly #target: IntoTarget;
   /** The candidates by seriesMapKey(), under the target's measurement names. */
   readonly #series = new Map<string, CandidateSeries>();
 
-  constructor(target: Target) {
+  constructor(target: IntoTarget) {
     this.#target = target;
   }
 
@@ -113,7 +113,7 @@ export class StaleCopyCandidates {
     }
   }
 
-  #timesOf(source: NamedGroup, target: Target): Set<bigint> | undefined {
+  #timesOf(source: NamedGroup, target: IntoTarget): Set<bigint> | undefined {
     if (this.#series.size === 0) return undefined;
     return this.#series.get(seriesMapKey(targetMeasurementName(source, target), source.tags))
       ?.times;

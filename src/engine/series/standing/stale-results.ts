@@ -8,8 +8,8 @@
  * Only values that this query can have written are considered: at its timestamps, in its columns,
  * and in groups that have source points or have just lost some. Other columns of a point are kept.
  */
-import type { Target } from "../../../influxql/ast.ts";
-import { binColumn } from "../../../influxql/functions/histogram.ts";
+import type { IntoTarget } from "../../../influxql/ast.ts";
+import { histogramBinColumn } from "../../../influxql/functions/histogram.ts";
 import type { NamedGroup, SeriesChunk } from "../../../influxql/result.ts";
 import { measurementNamed, selectAll } from "../../../influxql/select-all.ts";
 import { linesForTarget, targetMeasurementName, tagsOfRow } from "../results/into.ts";
@@ -36,7 +36,7 @@ interface RemovalContext {
 }
 
 export class StaleResultRemover {
-  readonly #target: Target;
+  readonly #target: IntoTarget;
   /** Every value that was written, as "series time column". */
   readonly #values = new Set<string>();
   readonly #columns: Set<string>;
@@ -46,7 +46,7 @@ export class StaleResultRemover {
    * `columns` are the columns that the query is known to write. Columns found in its rows are added
    * to the set.
    */
-  constructor(target: Target, columns: Set<string>, tagColumns = noTags) {
+  constructor(target: IntoTarget, columns: Set<string>, tagColumns = noTags) {
     this.#target = target;
     this.#columns = columns;
     this.#tagColumns = tagColumns;
@@ -86,7 +86,9 @@ export class StaleResultRemover {
     const { database, policy } = this.#target;
     const known = new Map(owners.map((owner) => [seriesMapKey(owner.name, owner.tags), owner]));
     const ownerOf = ({ name, tags }: NamedGroup): TargetSeries | undefined => {
-      const group = tags.filter(([key]) => key !== binColumn || !this.#tagColumns.has(key));
+      const group = tags.filter(
+        ([key]) => key !== histogramBinColumn || !this.#tagColumns.has(key),
+      );
       return known.get(seriesMapKey(name, group));
     };
     const wants = (group: NamedGroup): boolean => ownerOf(group) !== undefined;

@@ -1,7 +1,7 @@
 /** Determines the names of the fields that a SELECT reads and writes. */
 import type { Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
 import { columnNames } from "../../../influxql/select/compile/column-names.ts";
-import { anyExpression, partsOf } from "../../../influxql/walk.ts";
+import { anyExpression, childExpressions } from "../../../influxql/walk.ts";
 import { measurementsIn } from "../results/statement-places.ts";
 import type { StatementDefaults } from "../results/statement-places.ts";
 import type { ContinuousQueryParts } from "./continuous-parts.ts";
@@ -89,7 +89,7 @@ function addNames(expression: Expression, names: Set<string>): void {
   if (expression.kind === "reference" || expression.kind === "distinct") {
     names.add(expression.name);
   }
-  for (const part of partsOf(expression)) addNames(part, names);
+  for (const part of childExpressions(expression)) addNames(part, names);
 }
 
 function isPattern({ kind }: Expression): boolean {

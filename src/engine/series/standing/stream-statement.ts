@@ -1,6 +1,6 @@
 /** Parses a streaming query. Errors name what a stream cannot do, and what to use instead. */
 import type { Call, Expression, SelectStatement } from "../../../influxql/ast.ts";
-import { factsOf } from "../../../influxql/functions/function-facts.ts";
+import { functionTraitsOf } from "../../../influxql/functions/function-facts.ts";
 import { isMathFunction } from "../../../influxql/functions/math.ts";
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { QueryParameters } from "../../../influxql/bind-parameters.ts";
@@ -8,7 +8,7 @@ import { compileSelect } from "../../../influxql/select/compile/compile.ts";
 import type { CompiledSelect } from "../../../influxql/select/compile/compile.ts";
 import { QueryError } from "../../../influxql/select/compile/query-error.ts";
 import { windowOf } from "../../../influxql/select/compile/windows.ts";
-import { anyExpression, partsOf } from "../../../influxql/walk.ts";
+import { anyExpression, childExpressions } from "../../../influxql/walk.ts";
 import type { StreamWindow } from "./query-stream.ts";
 
 export interface StreamStatement {
@@ -93,8 +93,9 @@ function checkWindows(expression: Expression): void {
  * are not filled.
  */
 function hasRows(part: Expression): boolean {
-  if (part.kind !== "call" || isMathFunction(part.name)) return partsOf(part).some(hasRows);
-  return factsOf(part).returnsRows === true;
+  if (part.kind !== "call" || isMathFunction(part.name))
+    return childExpressions(part).some(hasRows);
+  return functionTraitsOf(part).returnsRows === true;
 }
 
 function isAggregate({ name }: Call): boolean {

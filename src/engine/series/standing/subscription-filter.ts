@@ -6,7 +6,7 @@ import type { SeriesChunk } from "../../../influxql/result.ts";
 import { parseCondition } from "../../../influxql/parse.ts";
 import { measurementNamed, selectAll } from "../../../influxql/select-all.ts";
 import type { Catalog, SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
-import type { Defined } from "../../../models/series/catalog/definitions.ts";
+import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
 import { policyNotFound } from "../../../models/series/catalog/series-error.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { SelectRunner } from "./select-runner.ts";
@@ -21,7 +21,7 @@ export interface SubscriptionFilterParts {
 
 /** Throws NOT_FOUND if the subscription's policy was dropped. */
 export function subscriptionFilter(
-  { content }: Defined<StoredSubscription>,
+  { content }: NamedDefinition<StoredSubscription>,
   { catalog, database, runner }: SubscriptionFilterParts,
 ): SubscriptionFilter {
   const policy = catalog.policy(database, content.policy);

@@ -13,7 +13,7 @@
 import { toCronosError } from "../../../base/errors.ts";
 import { maskedUrl } from "../../../base/masked-url.ts";
 import type { SeriesChunk } from "../../../influxql/result.ts";
-import type { Defined } from "../../../models/series/catalog/definitions.ts";
+import type { NamedDefinition } from "../../../models/series/catalog/definitions.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import { backoffMs } from "../../../ports/backoff.ts";
 import type { Random } from "../../../ports/random.ts";
@@ -51,12 +51,12 @@ export type SendPoints = (
 export interface SubscriptionOptions extends FeedTaskOptions<StoredSubscription> {
   readonly random: Random;
   /** Creates the filter that selects a subscription's points and groups them by all tags. */
-  readonly filter: (subscription: Defined<StoredSubscription>) => SubscriptionFilter;
+  readonly filter: (subscription: NamedDefinition<StoredSubscription>) => SubscriptionFilter;
   /** Sends lines of a subscription. Rejects if the destination does not accept them. */
   readonly send: (
     destination: string,
     lines: string,
-    subscription: Defined<StoredSubscription>,
+    subscription: NamedDefinition<StoredSubscription>,
   ) => Promise<void>;
 }
 
@@ -99,7 +99,10 @@ export class SubscriptionSender {
   }
 
   /** Returns the largest lag and the first error among a subscription's destinations. */
-  stateOf({ databaseId, name }: Pick<Defined<unknown>, "databaseId" | "name">): SeriesTaskStatus {
+  stateOf({
+    databaseId,
+    name,
+  }: Pick<NamedDefinition<unknown>, "databaseId" | "name">): SeriesTaskStatus {
     const states = [...this.#senders.running.values()]
       .filter(({ definition }) => definition.databaseId === databaseId && definition.name === name)
       .map(({ state }) => state);
@@ -136,7 +139,7 @@ class DestinationSender extends FeedConsumer<StoredSubscription> {
 
   constructor(
     options: SenderOptions,
-    subscription: Defined<StoredSubscription>,
+    subscription: NamedDefinition<StoredSubscription>,
     destinations: readonly string[],
   ) {
     const saved = subscription.content.positions?.[destinations.join(" ")];

@@ -3,9 +3,9 @@
  * including groups that matched the original query only before their values were corrected.
  */
 import type { BinaryOperator, Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
-import { factsOf } from "../../../influxql/functions/function-facts.ts";
-import { binColumn } from "../../../influxql/functions/histogram.ts";
-import { seamsOf } from "../../../influxql/seams.ts";
+import { functionTraitsOf } from "../../../influxql/functions/function-facts.ts";
+import { histogramBinColumn } from "../../../influxql/functions/histogram.ts";
+import { windowDependenciesOf } from "../../../influxql/seams.ts";
 import { columnNames } from "../../../influxql/select/compile/column-names.ts";
 import { anyExpression } from "../../../influxql/walk.ts";
 import { tagColumnsOf } from "../results/into.ts";
@@ -33,7 +33,7 @@ export function withoutFieldConditions(
   const all = stripFieldConditions(select, isField);
   const count: Expression = { kind: "call", name: "count", args: [wildcard] };
   const tags = [...tagColumnsOf(select)].flatMap((name): Expression[] => {
-    return name === binColumn ? [] : [{ kind: "reference", name, cast: undefined }];
+    return name === histogramBinColumn ? [] : [{ kind: "reference", name, cast: undefined }];
   });
   const points = pointsOf(all.statement);
   const fields = [{ expression: count, alias: "" }];
@@ -57,7 +57,7 @@ function pointsOf(select: SelectStatement): SelectStatement {
  */
 function dropsValues(part: Expression): boolean {
   if (part.kind !== "call" || part.name === "distinct") return false;
-  return part.name.startsWith("non_negative_") || factsOf(part).returnsRows === true;
+  return part.name.startsWith("non_negative_") || functionTraitsOf(part).returnsRows === true;
 }
 
 interface StrippedStatement {
@@ -80,7 +80,7 @@ function stripFieldConditions(select: SelectStatement, isField: IsField): Stripp
     isSame &&= part.isSame;
     // Functions such as difference() may return no row for a span that has points, so select the
     // points instead.
-    const hasSeams = seamsOf(source.statement) !== undefined;
+    const hasSeams = windowDependenciesOf(source.statement) !== undefined;
     return { ...source, statement: hasSeams ? pointsOf(part.statement) : part.statement };
   });
   return { statement: { ...select, sources, condition: rest, having: undefined }, isSame };

@@ -3,9 +3,9 @@
  * previous window.
  */
 import type { Call, Expression, SelectStatement, Source } from "../../../influxql/ast.ts";
-import { factsOf } from "../../../influxql/functions/function-facts.ts";
+import { functionTraitsOf } from "../../../influxql/functions/function-facts.ts";
 import { isMathFunction } from "../../../influxql/functions/math.ts";
-import { partsOf } from "../../../influxql/walk.ts";
+import { childExpressions } from "../../../influxql/walk.ts";
 
 /** Returns the number of preceding windows that a window's result depends on. */
 export function lookbackWindowCount({ fields, sources }: SelectStatement): bigint {
@@ -27,14 +27,14 @@ function beforeInSource(source: Source): bigint {
 }
 
 function before(expression: Expression): bigint {
-  const inside = most(partsOf(expression).map(before));
+  const inside = most(childExpressions(expression).map(before));
   return expression.kind === "call" ? inside + lookbackOfCall(expression) : inside;
 }
 
 function lookbackOfCall(call: Call): bigint {
   const [first, size] = call.args;
   if (first?.kind !== "call" || isMathFunction(call.name)) return 0n;
-  if (factsOf(call).readsWindowBefore !== true) return 0n;
+  if (functionTraitsOf(call).readsWindowBefore !== true) return 0n;
   const isAverage = call.name === "moving_average" && size?.kind === "integer";
   return isAverage ? BigInt(size.value) - 1n : 1n;
 }

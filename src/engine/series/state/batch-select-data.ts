@@ -9,15 +9,15 @@ import type {
   SelectData,
   Tags,
   TagValue,
-  TypeRange,
+  FieldTypeTimeRange,
 } from "../../../influxql/select-data.ts";
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
 import { viewOfBatches } from "../../../models/series/points/batch-view.ts";
-import { noSeries } from "../../../models/series/index/series-ids.ts";
+import { emptySeriesIds } from "../../../models/series/index/series-ids.ts";
 import type {
   PointBatch,
   ScanRange,
-  SeriesPlace,
+  SeriesLocation,
   SeriesView,
 } from "../../../models/series/columns/series-scan.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
@@ -57,7 +57,11 @@ export class BatchSelectData implements SelectData {
    * Limits the range to the written points, so that fields have the types that apply at their
    * timestamps.
    */
-  measurement(policyId: number, name: string, range: TypeRange = {}): MeasurementInfo | undefined {
+  measurement(
+    policyId: number,
+    name: string,
+    range: FieldTypeTimeRange = {},
+  ): MeasurementInfo | undefined {
     const { from, to } = this.#span;
     return this.#stored.measurement(policyId, name, {
       from: range.from === undefined || range.from < from ? from : range.from,
@@ -66,11 +70,11 @@ export class BatchSelectData implements SelectData {
   }
 
   allSeries({ measurementId }: MeasurementInfo): Uint32Array {
-    return this.#series.get(measurementId) ?? noSeries;
+    return this.#series.get(measurementId) ?? emptySeriesIds;
   }
 
   seriesWithTag(measurement: MeasurementInfo, key: string, value: string): Uint32Array {
-    return this.#tagsIn(measurement).get(key)?.get(value) ?? noSeries;
+    return this.#tagsIn(measurement).get(key)?.get(value) ?? emptySeriesIds;
   }
 
   /** Returns only the tag values of the written points. */
@@ -83,7 +87,7 @@ export class BatchSelectData implements SelectData {
     return this.#stored.tagsOf(measurement, seriesId);
   }
 
-  scan(place: SeriesPlace, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch> {
+  scan(place: SeriesLocation, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch> {
     this.#points ??= viewOfBatches(this.#batches);
     return this.#points.scan(place, fieldIds, range);
   }

@@ -3,7 +3,7 @@ import { test } from "node:test";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 import { openSeriesFixture } from "../../../../test/support/series-fixture.ts";
 import { must } from "../../../base/assert.ts";
-import { GroupCache } from "../../../models/series/catalog/shard-groups.ts";
+import { ShardGroupCache } from "../../../models/series/catalog/shard-groups.ts";
 import { LOOKUP_BYTES_MAX } from "./lookup-cache.ts";
 import { openLocalSelectData } from "./open-to-select.ts";
 import { TagCache } from "./stored-select-data.ts";
@@ -26,7 +26,7 @@ test("LookupCache gives the results of uncached queries after every change", asy
     () => run("DROP MEASUREMENT m"),
     () => write("m,h=a v=6 6"),
   ];
-  const uncached = () => ({ index: models.index, groups: new GroupCache() });
+  const uncached = () => ({ index: models.index, groups: new ShardGroupCache() });
   for (const change of changes) {
     const before = await ask(queries);
     await change();

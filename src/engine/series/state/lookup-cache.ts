@@ -5,9 +5,9 @@
  * instead of clearing it, so a query on an older snapshot neither sees newer entries nor adds stale
  * ones for other queries.
  */
-import { GroupCache } from "../../../models/series/catalog/shard-groups.ts";
+import { ShardGroupCache } from "../../../models/series/catalog/shard-groups.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
-import type { SeriesIndex, TagNames } from "../../../models/series/index/series-index.ts";
+import type { SeriesIndex, TagKeyValue } from "../../../models/series/index/series-index.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
@@ -17,7 +17,7 @@ const ENTRY_BYTES = 256;
 
 export interface CachedSeriesLookups {
   readonly index: Pick<SeriesIndex, "tagKeys" | "seriesWithTag">;
-  readonly groups: GroupCache;
+  readonly groups: ShardGroupCache;
 }
 
 export class LookupCache {
@@ -27,7 +27,7 @@ export class LookupCache {
   #version = -1;
   /** The record that must be durable before snapshots contain `#version` of the index. */
   #validFrom = 0;
-  #groups = new GroupCache();
+  #groups = new ShardGroupCache();
   #groupsRecord = -1;
 
   constructor(shard: Shard, index: SeriesIndex) {
@@ -46,7 +46,7 @@ export class LookupCache {
     }
     if (this.#groupsRecord !== durableIndex) {
       this.#groupsRecord = durableIndex;
-      this.#groups = new GroupCache();
+      this.#groups = new ShardGroupCache();
     }
     const index = durableIndex >= this.#validFrom ? this.#cached : this.#index;
     return { index, groups: this.#groups };
@@ -76,7 +76,7 @@ class CachedIndex {
     return keys;
   }
 
-  seriesWithTag(view: ReadView, measurementId: number, tag: TagNames): SeriesIds {
+  seriesWithTag(view: ReadView, measurementId: number, tag: TagKeyValue): SeriesIds {
     const name = `${measurementId} ${tag.key.length} ${tag.key}${tag.value}`;
     const known = this.#series.get(name);
     if (known !== undefined) return known;

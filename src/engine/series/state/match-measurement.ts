@@ -3,7 +3,7 @@
  * measurement as a whole: = and =~ hold if any series has a matching tag value, and != and !~ hold
  * if the tag exists and no value matches.
  */
-import type { Binary, Expression } from "../../../influxql/ast.ts";
+import type { BinaryExpression, Expression } from "../../../influxql/ast.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import { matchSeriesInSteps, tagValueMatcher } from "./match-series.ts";
@@ -32,7 +32,7 @@ export function* matchMeasurement(
 }
 
 function* compare(
-  { operator, left, right }: Binary,
+  { operator, left, right }: BinaryExpression,
   measurement: Measurement,
   { models, view }: SeriesStatementContext,
 ): Steps<boolean> {

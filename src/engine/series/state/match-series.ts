@@ -11,9 +11,9 @@ import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesIds } from "../../../models/series/index/series-ids.ts";
 import {
   intersectIds,
-  noSeries,
+  emptySeriesIds,
   subtractIds,
-  uniteIds,
+  unionIds,
 } from "../../../models/series/index/series-ids.ts";
 import type { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
@@ -50,13 +50,13 @@ export function* matchSeriesInSteps(
     case "not":
       return subtractIds(all(place), yield* matchSeriesInSteps(condition.inner, place));
     case "boolean":
-      return condition.value ? all(place) : noSeries;
+      return condition.value ? all(place) : emptySeriesIds;
     case "in": {
       const { operand, items, isNegated } = condition;
       const sets: SeriesIds[] = [];
       for (const right of items)
         sets.push(yield* matchSeriesInSteps(comparison(operand, right), place));
-      const found = uniteIds(sets);
+      const found = unionIds(sets);
       return isNegated ? subtractIds(all(place), found) : found;
     }
     case "binary":
@@ -82,7 +82,7 @@ function* matchBinary(
   if (operator === "AND" || operator === "OR") {
     const one = yield* matchSeriesInSteps(left, place);
     const two = yield* matchSeriesInSteps(right, place);
-    return operator === "AND" ? intersectIds(one, two) : uniteIds([one, two]);
+    return operator === "AND" ? intersectIds(one, two) : unionIds([one, two]);
   }
   const reversed = left.kind === "string";
   const name = reversed ? right : left;
@@ -114,7 +114,7 @@ function* withKey(key: string, { index, view, measurement }: SeriesMatchContext)
   for (const set of index.setsWithKey(view, measurement.id, key)) {
     if (sets.push(set) % ITEMS_PER_STEP === 0) yield;
   }
-  return uniteIds(sets);
+  return unionIds(sets);
 }
 
 /** A test for tag values. `exact` is set if only that one value matches. */
@@ -145,7 +145,7 @@ function* seriesWith(
   place: SeriesMatchContext,
 ): Steps<SeriesIds> {
   const { index, view, measurement, needsTag = false } = place;
-  if (key === "_name") return matches(measurement.name) ? all(place) : noSeries;
+  if (key === "_name") return matches(measurement.name) ? all(place) : emptySeriesIds;
   if (exact !== undefined && exact !== "") {
     return index.seriesWithTag(view, measurement.id, { key, value: exact });
   }
@@ -160,7 +160,7 @@ function* seriesWith(
       if (++seen % ITEMS_PER_STEP === 0) yield;
     }
   }
-  return uniteIds(sets);
+  return unionIds(sets);
 }
 
 function invalidComparison(): Error {

@@ -3,33 +3,36 @@
  * the span's shard groups. If a field has several types in those groups, the type with the highest
  * precedence is used.
  */
-import type { FieldInfo, TypeRange } from "../../../influxql/select-data.ts";
+import type { FieldInfo, FieldTypeTimeRange } from "../../../influxql/select-data.ts";
 import type { Field, Measurement } from "../../../models/series/catalog/measurement.ts";
-import { secondOf } from "../../../models/series/catalog/series-time.ts";
-import { allSeconds, GroupSpan } from "../../../models/series/catalog/shard-groups.ts";
-import type { GroupCache } from "../../../models/series/catalog/shard-groups.ts";
-import { strongestType } from "../../../models/series/columns/field-type.ts";
+import { toEpochSeconds } from "../../../models/series/catalog/series-time.ts";
+import { fullSecondsRange, ShardGroupRange } from "../../../models/series/catalog/shard-groups.ts";
+import type { ShardGroupCache } from "../../../models/series/catalog/shard-groups.ts";
+import { highestPrecedenceType } from "../../../models/series/columns/field-type.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
-export interface PolicyTimeRange extends TypeRange {
+export interface PolicyTimeRange extends FieldTypeTimeRange {
   readonly policyIds: readonly number[];
 }
 
 export function shardGroupsInRange(
   view: ReadView,
   { policyIds, from, to }: PolicyTimeRange,
-  cache?: GroupCache,
-): GroupSpan {
-  return new GroupSpan(view, {
+  cache?: ShardGroupCache,
+): ShardGroupRange {
+  return new ShardGroupRange(view, {
     cache,
     policyIds,
-    from: from === undefined ? allSeconds.from : secondOf(from),
-    to: to === undefined ? allSeconds.to : secondOf(to),
+    from: from === undefined ? fullSecondsRange.from : toEpochSeconds(from),
+    to: to === undefined ? fullSecondsRange.to : toEpochSeconds(to),
   });
 }
 
 /** Returns the fields that have points in the span, with their types in that span. */
-export function fieldsInSpan(measurement: Measurement, span: GroupSpan): readonly FieldInfo[] {
+export function fieldsInSpan(
+  measurement: Measurement,
+  span: ShardGroupRange,
+): readonly FieldInfo[] {
   const there = span.fieldsOf(measurement);
   const { newestFields } = measurement;
   if (there === undefined && newestFields === measurement.fields) return newestFields;
@@ -38,7 +41,8 @@ export function fieldsInSpan(measurement: Measurement, span: GroupSpan): readonl
     const inSpan = forms.filter(({ id }) => there?.has(id) ?? true);
     if (inSpan.length === 0) return [];
     if (forms.length === 1) return [field];
-    const type = field.isSet === true ? field.type : strongestType(inSpan.map((each) => each.type));
+    const type =
+      field.isSet === true ? field.type : highestPrecedenceType(inSpan.map((each) => each.type));
     return [{ ...field, type, forms }];
   });
 }
@@ -47,7 +51,10 @@ export function fieldsInSpan(measurement: Measurement, span: GroupSpan): readonl
  * Returns one entry for each type that a field has in the span. A field with only one type is
  * included even if it has no points.
  */
-export function fieldTypesInSpan(measurement: Measurement, span: GroupSpan): readonly Field[] {
+export function fieldTypesInSpan(
+  measurement: Measurement,
+  span: ShardGroupRange,
+): readonly Field[] {
   const { newestFields } = measurement;
   const isPlain = ({ name, isSet }: Field): boolean => {
     return isSet === true || measurement.formsOf(name).length === 1;

@@ -1,6 +1,6 @@
 /** Opens the snapshots that a SELECT reads: one of the index, and one of each shard's points. */
 import type { PointShards } from "../../../influxql/point-shards.ts";
-import type { Pace } from "../../../influxql/select/plan/pacer.ts";
+import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import { pointShardsOf } from "../points/point-views.ts";
 import type { SeriesModels } from "./series-models.ts";
@@ -34,7 +34,7 @@ export function openLocalSelectData({ shard, models, tags }: StoredParts): Store
 /** Opens snapshots of all shards. With a single shard, the result is returned synchronously. */
 export function openSelectSnapshot(
   parts: StoredParts,
-  pace: Pace,
+  pace: PacingContext,
 ): SelectSnapshot | Promise<SelectSnapshot> {
   const { points } = parts.models;
   const data = openLocalSelectData(parts);

@@ -1,11 +1,11 @@
 /**
  * The context of statements about measurements and series, and helpers that resolve their names.
  */
-import type { Measurement as MeasurementSource, ShowParts } from "../../../influxql/ast.ts";
+import type { Measurement as MeasurementSource, ShowClauses } from "../../../influxql/ast.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import { databaseNotFound, seriesError } from "../../../models/series/catalog/series-error.ts";
-import { binaryOf } from "../../../models/series/index/series-tags.ts";
+import { toBinaryString } from "../../../models/series/index/series-tags.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { regexTester } from "./match-series.ts";
 import type { PointViews } from "../points/point-views.ts";
@@ -72,13 +72,13 @@ export function compareNames(a: string, b: string): number {
   if (a === b) return 0;
   // UTF-16 and UTF-8 sort in the same order unless a string has surrogate pairs.
   if (!/[\uD800-\uDFFF]/.test(a + b)) return a < b ? -1 : 1;
-  return binaryOf(a) < binaryOf(b) ? -1 : 1;
+  return toBinaryString(a) < toBinaryString(b) ? -1 : 1;
 }
 
 /** Applies LIMIT and OFFSET. */
 export function applyLimitAndOffset<T>(
   rows: readonly T[],
-  { limit, offset }: ShowParts,
+  { limit, offset }: ShowClauses,
 ): readonly T[] {
   if (limit === 0 && offset === 0) return rows;
   return rows.slice(offset, limit === 0 ? undefined : offset + limit);

@@ -10,17 +10,17 @@ import type {
   SelectData,
   Tags,
   TagValue,
-  TypeRange,
+  FieldTypeTimeRange,
 } from "../../../influxql/select-data.ts";
 import { databaseNotFound } from "../../../models/series/catalog/series-error.ts";
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
-import type { GroupSpan } from "../../../models/series/catalog/shard-groups.ts";
+import type { ShardGroupRange } from "../../../models/series/catalog/shard-groups.ts";
 import type { SeriesIndex } from "../../../models/series/index/series-index.ts";
 import type {
   PointBatch,
   ScanRange,
-  SeriesPlace,
+  SeriesLocation,
   SeriesView,
 } from "../../../models/series/columns/series-scan.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
@@ -91,7 +91,7 @@ export interface StoredSelectParts {
 export class StoredSelectData implements SelectData {
   readonly #state: StoredSelectParts;
   readonly #measurements = new Map<string, MeasurementInfo>();
-  readonly #spans = new Map<string, GroupSpan>();
+  readonly #spans = new Map<string, ShardGroupRange>();
 
   constructor(state: StoredSelectParts) {
     this.#state = state;
@@ -111,7 +111,11 @@ export class StoredSelectData implements SelectData {
     return names.toSorted((a, b) => Buffer.compare(Buffer.from(a), Buffer.from(b)));
   }
 
-  measurement(policyId: number, name: string, range: TypeRange = {}): MeasurementInfo | undefined {
+  measurement(
+    policyId: number,
+    name: string,
+    range: FieldTypeTimeRange = {},
+  ): MeasurementInfo | undefined {
     const spanKey = `${policyId} ${range.from} ${range.to}`;
     const key = `${spanKey} ${name}`;
     const known = this.#measurements.get(key);
@@ -146,7 +150,7 @@ export class StoredSelectData implements SelectData {
     return tags.tagsOf(snapshot, measurementId, seriesId);
   }
 
-  scan(place: SeriesPlace, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch> {
+  scan(place: SeriesLocation, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch> {
     return this.#state.points.scan(place, fieldIds, range);
   }
 
@@ -162,7 +166,7 @@ export class StoredSelectData implements SelectData {
     );
   }
 
-  #spanOf(key: string, policyId: number, { from, to }: TypeRange): GroupSpan {
+  #spanOf(key: string, policyId: number, { from, to }: FieldTypeTimeRange): ShardGroupRange {
     return getOrCreate(this.#spans, key, () => {
       const { snapshot, lookups } = this.#state;
       return shardGroupsInRange(snapshot, { from, to, policyIds: [policyId] }, lookups?.groups);
@@ -172,7 +176,7 @@ export class StoredSelectData implements SelectData {
 
 interface MeasurementScope {
   readonly policyId: number;
-  readonly span: GroupSpan;
+  readonly span: ShardGroupRange;
 }
 
 /** Loads its fields and tags lazily, because often only a measurement's name is needed. */
@@ -181,7 +185,7 @@ class StoredMeasurement implements MeasurementInfo {
   readonly measurementId: number;
   readonly name: string;
   readonly #measurement: Measurement;
-  readonly #span: GroupSpan;
+  readonly #span: ShardGroupRange;
   readonly #state: StoredSelectParts;
   #fields: readonly FieldInfo[] | undefined;
   #tagKeys: readonly string[] | undefined;

@@ -2,11 +2,14 @@
  * Splits the time range of a write where field types change. A SELECT gives each field one type and
  * omits incompatible values, so a reader that needs all values must query each span separately.
  */
-import type { SelectData, TypeRange } from "../../../influxql/select-data.ts";
+import type { SelectData, FieldTypeTimeRange } from "../../../influxql/select-data.ts";
 import type { Catalog } from "../../../models/series/catalog/catalog.ts";
 import type { Measurement } from "../../../models/series/catalog/measurement.ts";
 import { SECOND_NS } from "../../../models/series/catalog/series-time.ts";
-import { fieldsIn, groupsBetween } from "../../../models/series/catalog/shard-groups.ts";
+import {
+  fieldIdsInGroup,
+  shardGroupsBetween,
+} from "../../../models/series/catalog/shard-groups.ts";
 import type { WriteBatch } from "../../../models/series/lines/write-batch.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 
@@ -50,7 +53,7 @@ export function splitAtTypeChanges(
 
 /** Restricts a data source to the points in the span. */
 export function restrictDataToSpan(data: SelectData, span: UniformTypeSpan): SelectData {
-  const clip = ({ from = span.from, to = span.to }: TypeRange): UniformTypeSpan => ({
+  const clip = ({ from = span.from, to = span.to }: FieldTypeTimeRange): UniformTypeSpan => ({
     from: from > span.from ? from : span.from,
     to: to < span.to ? to : span.to,
   });
@@ -94,9 +97,9 @@ function* changesIn(
   }
   if (mixed.size === 0) return;
   const types = new Map<string, number>();
-  for (const group of groupsBetween(view, span.policyId, span)) {
+  for (const group of shardGroupsBetween(view, span.policyId, span)) {
     let isChanged = false;
-    for (const id of fieldsIn(view, group, measurement)) {
+    for (const id of fieldIdsInGroup(view, group, measurement)) {
       const name = mixed.get(id);
       if (name === undefined) continue;
       isChanged ||= (types.get(name) ?? id) !== id;

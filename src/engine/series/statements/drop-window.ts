@@ -9,7 +9,7 @@
  */
 import type { SeriesDatabase } from "../../../models/series/catalog/catalog.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
-import type { WindowPlace } from "../../../models/series/catalog/rows.ts";
+import type { WindowId } from "../../../models/series/catalog/rows.ts";
 import { ascendingIds, intersectIds } from "../../../models/series/index/series-ids.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { SeriesModels } from "../state/series-models.ts";
@@ -22,7 +22,7 @@ export interface DropWindowParts {
 }
 
 export interface WindowToDrop {
-  readonly at: WindowPlace;
+  readonly at: WindowId;
   readonly database: SeriesDatabase;
   /** Returns true if the window must still be dropped under the current policy. */
   readonly isDoomed: (policy: RetentionPolicy) => boolean;

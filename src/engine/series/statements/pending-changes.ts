@@ -9,8 +9,8 @@
 import { CronosError } from "../../../base/errors.ts";
 import { getOrCreate } from "../../../base/maps.ts";
 import type { MeasurementChange } from "../../../influxql/ast.ts";
-import { paceOn } from "../../../influxql/select/plan/pacer.ts";
-import type { Measurement, ValueRename } from "../../../models/series/catalog/measurement.ts";
+import { createPacingContext } from "../../../influxql/select/plan/pacer.ts";
+import type { Measurement, TagValueRename } from "../../../models/series/catalog/measurement.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
 import { seriesError } from "../../../models/series/catalog/series-error.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
@@ -135,7 +135,7 @@ class ChangeWork {
     await removeEmptySeries({ measurement: this.#measurement, seriesIds }, models);
   }
 
-  async #renameValue(names: ValueRename): Promise<void> {
+  async #renameValue(names: TagValueRename): Promise<void> {
     const { shard, models } = this.#parts;
     const old = { key: names.tag, value: names.from };
     const all = models.index.seriesWithTag(shard.tip, this.#id, old);
@@ -149,7 +149,11 @@ class ChangeWork {
     }
   }
 
-  async #copy(seriesIds: Uint32Array, policy: RetentionPolicy, names: ValueRename): Promise<void> {
+  async #copy(
+    seriesIds: Uint32Array,
+    policy: RetentionPolicy,
+    names: TagValueRename,
+  ): Promise<void> {
     const { shard, models, clock } = this.#parts;
     const isKept = (): boolean => this.#policies.some(({ id }) => id === policy.id);
     let left = seriesIds;
@@ -157,7 +161,7 @@ class ChangeWork {
     while (left.length > 0 && isKept()) {
       // Open new snapshots for each piece, because a long-lived snapshot retains disk space and
       // slots may move.
-      const views = await models.points.views(paceOn(clock));
+      const views = await models.points.views(createPacingContext(clock));
       const owner = views.shardOf(left[0] as number);
       const own = left.filter((id) => views.shardOf(id) === owner);
       const of = { policy, measurementId: this.#id, fields: this.#measurement.fields.length };
@@ -178,7 +182,7 @@ class ChangeWork {
   }
 
   /** Writes the points to the series with the new value. */
-  #store(tx: Transaction, batch: WriteBatch, names: ValueRename): void {
+  #store(tx: Transaction, batch: WriteBatch, names: TagValueRename): void {
     const { index, points } = this.#parts.models;
     const targets = new Map<number, number>();
     for (const id of new Set(batch.seriesIds.subarray(0, batch.rows))) {

@@ -10,9 +10,9 @@
 import { toCronosError } from "../../../base/errors.ts";
 import type { ErrorCode } from "../../../base/errors.ts";
 import type { Statement, StatementOf } from "../../../influxql/ast.ts";
-import { printStatement, shownText } from "../../../influxql/print-statement.ts";
-import { HeldPart } from "../../../influxql/held-memory.ts";
-import type { HeldMemory } from "../../../influxql/held-memory.ts";
+import { printStatement, redactedQueryText } from "../../../influxql/print-statement.ts";
+import { MemoryScope } from "../../../influxql/held-memory.ts";
+import type { MemoryAccount } from "../../../influxql/held-memory.ts";
 import { databasesOf } from "../access/series-privileges.ts";
 import type { QueryLimits } from "../../common/settings.ts";
 import { executeDdl, isDdlStatement, waitsForMeasurementChange } from "./define.ts";
@@ -95,7 +95,7 @@ export class QueryService {
   async *run(request: QueryRequest): AsyncGenerator<QueryEvent, void, undefined> {
     const { statements, database, signal, asker = localQueryCaller } = request;
     const info = {
-      text: shownText(request.text, statements),
+      text: redactedQueryText(request.text, statements),
       database,
       sender: asker.id,
       user: asker.label,
@@ -103,7 +103,7 @@ export class QueryService {
       databases: databasesOf(statements, database),
     };
     const started = this.registry.start(info, signal);
-    const memory = new HeldPart(this.#options.memory);
+    const memory = new MemoryScope(this.#options.memory);
     const events = this.#runStatements(request, started.query, memory);
     const drop = (): void => {
       memory.end();
@@ -132,7 +132,7 @@ export class QueryService {
   async *#runStatements(
     request: QueryRequest,
     query: RunningQuery,
-    memory: HeldMemory,
+    memory: MemoryAccount,
   ): AsyncGenerator<QueryEvent, void, undefined> {
     const pause = this.#scheduler.join();
     let hasFailed = false;

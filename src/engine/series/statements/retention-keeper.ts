@@ -6,7 +6,7 @@
  * This service also resumes interrupted changes of measurements (pending-changes.ts).
  */
 import { toCronosError } from "../../../base/errors.ts";
-import { expiryOf } from "../../../models/series/catalog/retention-grace.ts";
+import { windowExpiryTime } from "../../../models/series/catalog/retention-grace.ts";
 import type { RetentionPolicy } from "../../../models/series/catalog/retention-policy.ts";
 import { HOUR_NS_BIG, MS_NS } from "../../../models/series/catalog/series-time.ts";
 import type { Clock, Timer } from "../../../ports/clock.ts";
@@ -144,7 +144,7 @@ export class RetentionEnforcer {
   }
 
   #isExpired(policy: RetentionPolicy, startHour: number): boolean {
-    const expiry = expiryOf(policy, endOf(policy, startHour));
+    const expiry = windowExpiryTime(policy, endOf(policy, startHour));
     return expiry !== undefined && expiry <= BigInt(this.#options.clock.now()) * MS_NS;
   }
 }

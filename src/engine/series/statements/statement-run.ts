@@ -1,8 +1,8 @@
 /** An InfluxQL request, and the state of one of its statements while that statement runs. */
 import type { CancelSignal } from "../../../base/cancellation.ts";
 import type { Statement } from "../../../influxql/ast.ts";
-import type { HeldMemory } from "../../../influxql/held-memory.ts";
-import type { Pace } from "../../../influxql/select/plan/pacer.ts";
+import type { MemoryAccount } from "../../../influxql/held-memory.ts";
+import type { PacingContext } from "../../../influxql/select/plan/pacer.ts";
 import type { Clock } from "../../../ports/clock.ts";
 import type { QueryCaller } from "../results/query-asker.ts";
 import type { RunningQuery } from "../results/query-registry.ts";
@@ -33,7 +33,7 @@ export interface QueryRequest {
 export interface StatementRun {
   readonly request: QueryRequest;
   readonly query: RunningQuery;
-  readonly memory: HeldMemory;
+  readonly memory: MemoryAccount;
   /** Yields to the event loop until the query's next time slice. */
   readonly pause: () => Promise<void>;
   readonly statementId: number;
@@ -44,6 +44,6 @@ export interface StatementRun {
 export function statementPace(
   { query, pause }: Pick<StatementRun, "query" | "pause">,
   clock: Clock,
-): Pace {
+): PacingContext {
   return { signal: query.signal, pause, clock: () => clock.monotonic() };
 }

@@ -4,8 +4,8 @@
  */
 import { parseQuery } from "../../../influxql/parse.ts";
 import type { SelectContext } from "../../../influxql/result.ts";
-import { unknownName } from "../../../influxql/select/plan/warn-of-plan.ts";
-import { warnOfMistakes } from "../../../influxql/warn-of-mistakes.ts";
+import { unknownNameWarningPrefix } from "../../../influxql/select/plan/warn-of-plan.ts";
+import { findLikelyMistakes } from "../../../influxql/warn-of-mistakes.ts";
 import type { SeriesModels } from "../state/series-models.ts";
 import type { DdlStatement } from "./define.ts";
 
@@ -23,7 +23,7 @@ export function continuousQueryWarnings(
 ): string[] {
   if (statement.kind === "create continuous query") {
     const place = { database: statement.database, policy: "" };
-    return [...warnOfMistakes(statement.select, { ...context, ...place })];
+    return [...findLikelyMistakes(statement.select, { ...context, ...place })];
   }
   const from = renamedFrom(statement);
   if (from === undefined) return [];
@@ -31,9 +31,13 @@ export function continuousQueryWarnings(
     const [query] = parseQuery(content.text);
     if (query?.kind !== "create continuous query") return [];
     const { name, database, select } = query;
-    const missing = warnOfMistakes(select, { ...context, database, policy: "" });
-    const isIt = missing.some((text) => text.split(";")[0] === `${unknownName} ${from}`);
-    return isIt ? [`continuous query "${name}" on ${database}: ${unknownName} ${from}`] : [];
+    const missing = findLikelyMistakes(select, { ...context, database, policy: "" });
+    const isIt = missing.some(
+      (text) => text.split(";")[0] === `${unknownNameWarningPrefix} ${from}`,
+    );
+    return isIt
+      ? [`continuous query "${name}" on ${database}: ${unknownNameWarningPrefix} ${from}`]
+      : [];
   });
 }
 

@@ -1,7 +1,7 @@
 /** Validates function arguments, with the messages and the order of checks of InfluxDB 1.x. */
 import type { Call, Expression } from "../../ast.ts";
 import { formatDuration } from "../../duration.ts";
-import { factsOf, functionNames } from "../../functions/function-facts.ts";
+import { functionTraitsOf, functionNames } from "../../functions/function-facts.ts";
 import { isIndicator } from "../../functions/technical-analysis.ts";
 import { printExpression } from "../../print-expression.ts";
 import { QueryError } from "./query-error.ts";
@@ -93,7 +93,7 @@ function checkSymbol(call: Call, state: CallState, allowsWildcard: boolean): voi
 
 function checkSimple(call: Call, state: CallState, allowsWildcard: boolean): void {
   if (!functionNames.includes(call.name)) fail(`undefined function ${call.name}()`);
-  if (factsOf(call).kind !== "selector") state.isOnlySelectors = false;
+  if (functionTraitsOf(call).kind !== "selector") state.isOnlySelectors = false;
   expectCount(call, 1);
   const arg = call.args[0];
   if (call.name === "count" && arg?.kind === "call" && arg.name === "distinct") {

@@ -1,6 +1,6 @@
 /** Names the columns of a result. Duplicate names get the suffixes `_1`, `_2` and so on. */
 import type { Expression, Field } from "../../ast.ts";
-import { partsOf } from "../../walk.ts";
+import { childExpressions } from "../../walk.ts";
 
 /** Returns the name of a selected column: its alias, or a name derived from its expression. */
 export function fieldName(field: Field): string {
@@ -24,7 +24,7 @@ function expressionName(expression: Expression): string {
 
 function namesInside(expression: Expression): string[] {
   if (expression.kind === "reference" || expression.kind === "call") return [expression.name];
-  return partsOf(expression).flatMap(namesInside);
+  return childExpressions(expression).flatMap(namesInside);
 }
 
 /**

@@ -4,7 +4,7 @@
  * are those of 1.x. Subqueries are compiled too: they inherit bounds, direction and interval.
  */
 import type { Call, Expression, Field, SelectStatement } from "../../ast.ts";
-import { isTop } from "../../functions/function-facts.ts";
+import { isTopOrBottom } from "../../functions/function-facts.ts";
 import { isMathFunction, mathArity } from "../../functions/math.ts";
 import { printExpression } from "../../print-expression.ts";
 import type { SelectContext } from "../../result.ts";
@@ -40,7 +40,7 @@ export interface CompiledSelect {
  * Compiles a SELECT for a context. A seamless SELECT can read from any time, so its field types are
  * taken from the range that starts one maximum gap before its span.
  */
-export function compileFor(
+export function compileSelectInContext(
   statement: SelectStatement,
   { now, seamless }: Pick<SelectContext, "now" | "seamless">,
 ): CompiledSelect {
@@ -253,7 +253,7 @@ function checkExpression(expression: Expression, state: FieldState, allowsWildca
 
 /** Returns whether the call is top() or bottom() with tags, which become extra columns. */
 function usesTags(call: Call): boolean {
-  return isTop(call) && call.args.length > 2;
+  return isTopOrBottom(call) && call.args.length > 2;
 }
 
 function checkBinary(expression: Extract<Expression, { kind: "binary" }>, state: FieldState): void {

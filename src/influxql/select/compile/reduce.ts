@@ -36,7 +36,7 @@ function reduceNumbers(
   const isNumeric = (part: Expression): part is Extract<Expression, { value: number | bigint }> =>
     part.kind === "integer" || part.kind === "number";
   if (!isNumeric(left) || !isNumeric(right)) return undefined;
-  const value = floatResult(operator, Number(left.value), Number(right.value));
+  const value = applyFloatOperator(operator, Number(left.value), Number(right.value));
   return value === undefined ? undefined : { kind: "number", value };
 }
 
@@ -67,7 +67,11 @@ function reduceIntegers(operator: BinaryOperator, a: bigint, b: bigint): Express
   }
 }
 
-export function floatResult(operator: BinaryOperator, a: number, b: number): number | undefined {
+export function applyFloatOperator(
+  operator: BinaryOperator,
+  a: number,
+  b: number,
+): number | undefined {
   switch (operator) {
     case "+":
       return a + b;

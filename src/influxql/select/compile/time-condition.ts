@@ -8,7 +8,7 @@ import type { BinaryOperator, Expression } from "../../ast.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import { unreachable } from "../../../base/assert.ts";
 import { QueryError } from "./query-error.ts";
-import { instantOf, zoneOffset } from "./zone-time.ts";
+import { localTimeToUtc, zoneOffset } from "./zone-time.ts";
 
 /** An inclusive time range. An undefined end is unbounded. */
 export interface TimeRange {
@@ -228,7 +228,7 @@ export function parseTime(text: string, zone: string | undefined): bigint | unde
   const nanos = fraction === undefined ? 0n : BigInt(fraction.padEnd(9, "0"));
   const local = seconds * 1_000_000_000n + nanos;
   if (offset !== undefined) return local - offsetNs(offset);
-  return zone === undefined ? local : instantOf(local, zoneOffset(zone));
+  return zone === undefined ? local : localTimeToUtc(local, zoneOffset(zone));
 }
 
 function offsetNs(offset: string): bigint {

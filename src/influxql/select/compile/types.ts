@@ -1,11 +1,11 @@
 /** Infers the types of expressions, and reports type errors with the messages of InfluxDB 1.x. */
-import type { Binary, Call, Expression, Reference } from "../../ast.ts";
+import type { BinaryExpression, Call, Expression, Reference } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { factsOf } from "../../functions/function-facts.ts";
-import { isMathFunction, keepsInteger } from "../../functions/math.ts";
+import { functionTraitsOf } from "../../functions/function-facts.ts";
+import { isMathFunction, preservesIntegerType } from "../../functions/math.ts";
 import { printExpression } from "../../print-expression.ts";
 import { QueryError } from "./query-error.ts";
-import { isWholeType } from "../../column-type.ts";
+import { isIntegerType } from "../../column-type.ts";
 
 /** Returns the type that a referenced column has in the sources. */
 export type TypeOfReference = (reference: Reference) => ColumnType;
@@ -36,19 +36,22 @@ const ranks: readonly ColumnType[] = [
   "unknown",
 ];
 
-export function strongerType(a: ColumnType, b: ColumnType): ColumnType {
+export function higherPrecedenceType(a: ColumnType, b: ColumnType): ColumnType {
   return ranks.indexOf(a) <= ranks.indexOf(b) ? a : b;
 }
 
 /** Returns the type of an expression. Throws if its operands have incompatible types. */
-export function typeOf(expression: Expression, typeOfReference: TypeOfReference): ColumnType {
+export function inferExpressionType(
+  expression: Expression,
+  typeOfReference: TypeOfReference,
+): ColumnType {
   switch (expression.kind) {
     case "reference":
       return typeOfReference(expression);
     case "call":
       return callType(expression, typeOfReference);
     case "parens":
-      return typeOf(expression.inner, typeOfReference);
+      return inferExpressionType(expression.inner, typeOfReference);
     case "binary":
       return binaryType(expression, typeOfReference);
     case "integer":
@@ -67,30 +70,30 @@ export function typeOf(expression: Expression, typeOfReference: TypeOfReference)
 
 function callType(call: Call, typeOfReference: TypeOfReference): ColumnType {
   const first = call.args[0];
-  const type = first === undefined ? "unknown" : typeOf(first, typeOfReference);
-  for (const arg of call.args.slice(1)) typeOf(arg, typeOfReference);
+  const type = first === undefined ? "unknown" : inferExpressionType(first, typeOfReference);
+  for (const arg of call.args.slice(1)) inferExpressionType(arg, typeOfReference);
   if (type === "unknown") return "unknown";
   const { name } = call;
   if (isMathFunction(name)) {
-    return isWholeType(type) && keepsInteger(name) ? type : "float";
+    return isIntegerType(type) && preservesIntegerType(name) ? type : "float";
   }
-  const { type: own } = factsOf(call);
+  const { type: own } = functionTraitsOf(call);
   return own === "argument" ? type : own;
 }
 
-function binaryType(binary: Binary, typeOfReference: TypeOfReference): ColumnType {
-  const left = typeOf(binary.left, typeOfReference);
-  const right = typeOf(binary.right, typeOfReference);
+function binaryType(binary: BinaryExpression, typeOfReference: TypeOfReference): ColumnType {
+  const left = inferExpressionType(binary.left, typeOfReference);
+  const right = inferExpressionType(binary.right, typeOfReference);
   if (left === "unknown" || right === "unknown") return left === "unknown" ? right : left;
   const { operator } = binary;
   const isBits = operator === "&" || operator === "|" || operator === "^";
   if (left === "boolean" && isBits) return "boolean";
   if (left === "integer" && right === "integer") return operator === "/" ? "float" : "integer";
-  if (isWholeType(left) && isWholeType(right)) {
+  if (isIntegerType(left) && isIntegerType(right)) {
     if (left !== right) checkMixedSigns(binary, left, typeOfReference);
     return "unsigned";
   }
-  const isNumeric = (type: ColumnType): boolean => isWholeType(type) || type === "float";
+  const isNumeric = (type: ColumnType): boolean => isIntegerType(type) || type === "float";
   if (isNumeric(left) && isNumeric(right) && !isBits) return "float";
   const types = `${left} and ${right}`;
   throw new QueryError(
@@ -99,7 +102,11 @@ function binaryType(binary: Binary, typeOfReference: TypeOfReference): ColumnTyp
 }
 
 /** Throws if a signed operand that is not a literal is combined with an unsigned operand. */
-function checkMixedSigns(binary: Binary, left: ColumnType, typeOfReference: TypeOfReference): void {
+function checkMixedSigns(
+  binary: BinaryExpression,
+  left: ColumnType,
+  typeOfReference: TypeOfReference,
+): void {
   const { operator } = binary;
   const [signed, unsigned] =
     left === "integer" ? [binary.left, binary.right] : [binary.right, binary.left];

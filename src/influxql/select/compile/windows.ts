@@ -6,7 +6,7 @@
 import { floorDivide, floorRemainder } from "../../../base/bigints.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
 import type { ZoneOffset } from "./zone-time.ts";
-import { instantOf, monthOf, monthStart, zoneOffset } from "./zone-time.ts";
+import { localTimeToUtc, monthOf, monthStart, zoneOffset } from "./zone-time.ts";
 
 export interface TimeInterval {
   /** The window length in nanoseconds. It is 0 for calendar months or without GROUP BY time. */
@@ -30,18 +30,18 @@ const LONGEST_MONTH_NS = 2_678_400_000_000_000n;
 const MEAN_MONTH_NS = 2_629_746_000_000_000n;
 
 /** Returns whether all windows have the same length, which excludes time zones and months. */
-export function isUniform(interval: TimeInterval): boolean {
+export function hasUniformWindows(interval: TimeInterval): boolean {
   return interval.months === 0 && interval.zone === undefined;
 }
 
 /** Returns the nominal length of a window, counting each month as 31 days. */
-export function longestNs({ months, ns }: TimeInterval): bigint {
+export function maxWindowLengthNs({ months, ns }: TimeInterval): bigint {
   return months > 0 ? BigInt(months) * LONGEST_MONTH_NS : ns;
 }
 
 /** Returns the distance, in windows, between the windows that start at `from` and at `to`. */
 export function windowsBetween(interval: TimeInterval, from: bigint, to: bigint): number {
-  if (isUniform(interval)) return Number((to - from) / interval.ns);
+  if (hasUniformWindows(interval)) return Number((to - from) / interval.ns);
   // Rounding works because month and zoned windows deviate from an even grid by under half a
   // window.
   const meanNs = interval.months > 0 ? BigInt(interval.months) * MEAN_MONTH_NS : interval.ns;
@@ -94,7 +94,7 @@ function shiftedWindow(
 ): TimeWindow {
   const local = time + zone(time);
   const start = local - floorRemainder(local - shift, ns);
-  return { start: instantOf(start, zone), end: instantOf(start + ns, zone) };
+  return { start: localTimeToUtc(start, zone), end: localTimeToUtc(start + ns, zone) };
 }
 
 function monthWindow(
@@ -106,8 +106,8 @@ function monthWindow(
   const local = at + (zone?.(at) ?? 0n);
   const first = Math.floor(monthOf(local) / interval.months) * interval.months;
   return {
-    start: instantOf(monthStart(first), zone) + interval.offsetNs,
-    end: instantOf(monthStart(first + interval.months), zone) + interval.offsetNs,
+    start: localTimeToUtc(monthStart(first), zone) + interval.offsetNs,
+    end: localTimeToUtc(monthStart(first + interval.months), zone) + interval.offsetNs,
   };
 }
 

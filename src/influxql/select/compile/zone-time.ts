@@ -31,7 +31,7 @@ export function zoneOffset(name: string): ZoneOffset {
 }
 
 /** Converts a local time to UTC. Ambiguous and skipped times are resolved as in InfluxDB. */
-export function instantOf(local: bigint, zone: ZoneOffset | undefined): bigint {
+export function localTimeToUtc(local: bigint, zone: ZoneOffset | undefined): bigint {
   return zone === undefined ? local : local - zone(local - zone(local));
 }
 

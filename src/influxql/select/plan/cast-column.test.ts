@@ -4,8 +4,8 @@ import type { Column } from "../../../models/series/columns/column.ts";
 import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { FieldType } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
-import type { MixedColumn } from "./cast-column.ts";
-import { castColumn, joinedColumn, joinedSummary } from "./cast-column.ts";
+import type { MixedTypeColumn } from "./cast-column.ts";
+import { castColumn, combineVariantColumns, combineVariantSummaries } from "./cast-column.ts";
 
 const floats = { type: fieldType.float, values: Float64Array.of(1.5, 0, -2.5) } as const;
 const integers = { type: fieldType.integer, values: Float64Array.of(0, 7, 8) } as const;
@@ -27,7 +27,7 @@ const batch: PointBatch = {
   summary: (place) => (columns[place] === undefined ? "absent" : summary),
 };
 
-function mixed(type: MixedColumn["type"], ...places: readonly number[]): MixedColumn {
+function mixed(type: MixedTypeColumn["type"], ...places: readonly number[]): MixedTypeColumn {
   const types = [fieldType.float, fieldType.integer, fieldType.string, fieldType.boolean] as const;
   const forms = places.map((place) => ({ place, type: types[place] ?? fieldType.float }));
   return { type, forms, setType: undefined };
@@ -41,22 +41,23 @@ test("castColumn() converts between numeric types, but never to strings", () => 
   assert.equal(castColumn({ ...texts, ...all }, "float"), undefined);
 });
 
-test("joinedColumn() combines the type variants of a field, preferring the first", () => {
-  const numbers = (...places: number[]): unknown => joinedColumn(batch, mixed("float", ...places));
+test("combineVariantColumns() combines the type variants of a field, preferring the first", () => {
+  const numbers = (...places: number[]): unknown =>
+    combineVariantColumns(batch, mixed("float", ...places));
   const all = { type: fieldType.float, present: undefined };
   assert.deepEqual(numbers(0, 1, 2), { ...all, values: Float64Array.of(1.5, 7, -2.5) });
   assert.deepEqual(numbers(1, 0), { ...all, values: Float64Array.of(1.5, 7, 8) });
-  assert.deepEqual(joinedColumn(batch, mixed("string", 1, 2)), {
+  assert.deepEqual(combineVariantColumns(batch, mixed("string", 1, 2)), {
     type: fieldType.string,
     values: ["a", "", ""],
     present: Uint8Array.of(1, 0, 0),
   });
-  assert.equal(joinedColumn(batch, mixed("boolean", 0, 1, 2, 3)), undefined);
+  assert.equal(combineVariantColumns(batch, mixed("boolean", 0, 1, 2, 3)), undefined);
 });
 
-test("joinedColumn() converts to the set type, except in casts to the written type", () => {
-  const set = (type: MixedColumn["type"], setType: FieldType, ...places: number[]): unknown => {
-    return joinedColumn(batch, { ...mixed(type, ...places), setType })?.values;
+test("combineVariantColumns() converts to the set type, except in casts to the written type", () => {
+  const set = (type: MixedTypeColumn["type"], setType: FieldType, ...places: number[]): unknown => {
+    return combineVariantColumns(batch, { ...mixed(type, ...places), setType })?.values;
   };
   assert.deepEqual(set("string", fieldType.string, 0, 1), ["1.5", "7", "-2.5"]);
   assert.deepEqual(set("float", fieldType.integer, 1), Float64Array.of(0, 7, 8));
@@ -64,10 +65,10 @@ test("joinedColumn() converts to the set type, except in casts to the written ty
   assert.equal(set("float", fieldType.float, 2), undefined);
 });
 
-test("joinedSummary() uses the summary of a sole variant if the cast preserves values", () => {
-  assert.equal(joinedSummary(batch, mixed("float", 3, 1)), summary);
-  assert.equal(joinedSummary(batch, mixed("integer", 0, 3)), undefined);
-  assert.equal(joinedSummary(batch, mixed("float", 2)), undefined);
-  assert.equal(joinedSummary(batch, mixed("float", 0, 1)), undefined);
-  assert.equal(joinedSummary(batch, mixed("float", 3)), "absent");
+test("combineVariantSummaries() uses the summary of a sole variant if the cast preserves values", () => {
+  assert.equal(combineVariantSummaries(batch, mixed("float", 3, 1)), summary);
+  assert.equal(combineVariantSummaries(batch, mixed("integer", 0, 3)), undefined);
+  assert.equal(combineVariantSummaries(batch, mixed("float", 2)), undefined);
+  assert.equal(combineVariantSummaries(batch, mixed("float", 0, 1)), undefined);
+  assert.equal(combineVariantSummaries(batch, mixed("float", 3)), "absent");
 });

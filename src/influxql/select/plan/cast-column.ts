@@ -6,11 +6,11 @@ import type { FieldType } from "../../../models/series/columns/field-type.ts";
 import { MutableColumn } from "../../../models/series/columns/mutable-column.ts";
 import type { ColumnSummary, PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { fitInto, truncateToInt } from "../../functions/int64.ts";
-import { isWholeType } from "../../column-type.ts";
+import { toIntegerInRange, truncateToInt } from "../../functions/int64.ts";
+import { isIntegerType } from "../../column-type.ts";
 
 /** A field that is stored as several variants with different types. */
-export interface MixedColumn {
+export interface MixedTypeColumn {
   /** The type that the query requests. */
   readonly type: ColumnType;
   /** The field's explicitly set type, to which all values are converted before the cast. */
@@ -33,14 +33,15 @@ export function castColumn(column: Column, type: ColumnType): Column | undefined
   if (column.type === fieldType.float && type === "integer") {
     return { type: fieldType.integer, values: truncated(column.values), present };
   }
-  return isWholeType(type) ? fitted(column, type) : undefined;
+  return isIntegerType(type) ? fitted(column, type) : undefined;
 }
 
 /** Casts a column to an integer type, omitting values that are out of range. */
 function fitted({ values, present }: Column, type: "integer" | "unsigned"): Column | undefined {
   const column = new MutableColumn(fieldType[type], values.length);
   for (let row = 0; row < values.length; row++) {
-    const value = present?.[row] === 0 ? undefined : fitInto(values[row] as number | bigint, type);
+    const value =
+      present?.[row] === 0 ? undefined : toIntegerInRange(values[row] as number | bigint, type);
     if (typeof value === "bigint") column.setBig(row, value);
     else if (value !== undefined) column.setNumber(row, value);
   }
@@ -54,12 +55,15 @@ function truncated(values: Float64Array): Float64Array | BigInt64Array {
 }
 
 /** Returns whether a cast from `own` to `type` leaves all values unchanged. */
-export function keepsValues(own: ColumnType, type: ColumnType): boolean {
-  return own === type || type === "unknown" || (isWholeType(own) && type === "float");
+export function castPreservesValues(own: ColumnType, type: ColumnType): boolean {
+  return own === type || type === "unknown" || (isIntegerType(own) && type === "float");
 }
 
 /** Combines a field's variants into one column, or returns undefined if no value can be cast. */
-export function joinedColumn(batch: PointBatch, mixed: MixedColumn): Column | undefined {
+export function combineVariantColumns(
+  batch: PointBatch,
+  mixed: MixedTypeColumn,
+): Column | undefined {
   const forms = mixed.forms.flatMap(({ place }) => {
     const own = batch.column(place);
     return own === undefined ? [] : [{ own, shown: columnAs(own, mixed) }];
@@ -76,22 +80,22 @@ export function joinedColumn(batch: PointBatch, mixed: MixedColumn): Column | un
 }
 
 /** Converts one variant. A cast to the type in which it was written returns the original values. */
-function columnAs(own: Column, { type, setType }: MixedColumn): Column | undefined {
+function columnAs(own: Column, { type, setType }: MixedTypeColumn): Column | undefined {
   if (setType === undefined || fieldTypeName(own.type) === type) return castColumn(own, type);
   const converted = convertColumn(own, setType);
   return converted && castColumn(converted, type);
 }
 
 /** Works like PointBatch.summary() for the combined variants of a field. */
-export function joinedSummary(
+export function combineVariantSummaries(
   batch: PointBatch,
-  { forms, type, setType }: MixedColumn,
+  { forms, type, setType }: MixedTypeColumn,
 ): ColumnSummary | "absent" | undefined {
   const there = forms.filter(({ place }) => batch.summary(place) !== "absent");
   const [only] = there;
   if (only === undefined) return "absent";
   const own = fieldTypeName(only.type);
-  const isKept = setType === undefined || keepsValues(own, fieldTypeName(setType));
-  const isWhole = there.length === 1 && isKept && keepsValues(own, type);
+  const isKept = setType === undefined || castPreservesValues(own, fieldTypeName(setType));
+  const isWhole = there.length === 1 && isKept && castPreservesValues(own, type);
   return isWhole ? batch.summary(only.place) : undefined;
 }

@@ -4,11 +4,11 @@
  */
 import type { Call, Reference } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { factsOf, isTop } from "../../functions/function-facts.ts";
+import { functionTraitsOf, isTopOrBottom } from "../../functions/function-facts.ts";
 import type { SelectPlan } from "./plan.ts";
 import { nativeType } from "./plan.ts";
 import { QueryError } from "../compile/query-error.ts";
-import { typeOf } from "../compile/types.ts";
+import { inferExpressionType } from "../compile/types.ts";
 
 export function checkArgumentTypes(plan: SelectPlan): void {
   for (const call of plan.calls) checkArgument(call, plan);
@@ -17,9 +17,9 @@ export function checkArgumentTypes(plan: SelectPlan): void {
 function checkArgument(call: Call, plan: SelectPlan): void {
   const [arg] = call.args;
   if (arg?.kind === "call") checkArgument(arg, plan);
-  const { accepts } = factsOf(call);
+  const { accepts } = functionTraitsOf(call);
   if (arg === undefined || accepts === "anything") return;
-  const type = typeOf(arg, plan.typeOfReference);
+  const type = inferExpressionType(arg, plan.typeOfReference);
   if (type !== "string" && type !== "boolean") return;
   if (type === "boolean" && accepts === "numbers, booleans") return;
   // A field of another type that is cast to string or boolean has no values, so it is not an error.
@@ -33,11 +33,13 @@ function isNative(reference: Reference, type: ColumnType, { inputs }: SelectPlan
 
 function refusal(call: Call, type: "string" | "boolean"): string {
   const { name, args } = call;
-  const isPerTag = isTop(call) && args.length > 2;
+  const isPerTag = isTopOrBottom(call) && args.length > 2;
   if (isPerTag && type === "boolean") {
     return `unsupported ${name} iterator type: *query.booleanReduceBooleanIterator`;
   }
   const perTag = name === "top" ? "max" : "min";
-  const shown = isPerTag ? perTag : (factsOf(call).nameInErrors ?? name.replaceAll("_", " "));
+  const shown = isPerTag
+    ? perTag
+    : (functionTraitsOf(call).nameInErrors ?? name.replaceAll("_", " "));
   return `unsupported ${shown} iterator type: *query.${type}InterruptIterator`;
 }

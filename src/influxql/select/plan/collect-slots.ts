@@ -5,13 +5,13 @@
 import { compareKeys } from "../../../base/key.ts";
 import type { Expression } from "../../ast.ts";
 import { isMathFunction } from "../../functions/math.ts";
-import { anyExpression, partsOf } from "../../walk.ts";
-import type { SelectPlan, Slot } from "./plan.ts";
+import { anyExpression, childExpressions } from "../../walk.ts";
+import type { SelectPlan, ValueSlot } from "./plan.ts";
 import { castType } from "../compile/types.ts";
 
 /** Returns the slots that the selected columns and their function arguments read. */
-export function selectedSlots(plan: SelectPlan): Slot[] {
-  const slots: Slot[] = [];
+export function selectedSlots(plan: SelectPlan): ValueSlot[] {
+  const slots: ValueSlot[] = [];
   const visit = (expression: Expression): void => {
     anyExpression(expression, (part) => {
       if (part.kind === "reference") {
@@ -24,12 +24,12 @@ export function selectedSlots(plan: SelectPlan): Slot[] {
   return slots;
 }
 
-function add(slots: Slot[], slot: Slot): void {
+function add(slots: ValueSlot[], slot: ValueSlot): void {
   if (!slots.some(({ name, type }) => name === slot.name && type === slot.type)) slots.push(slot);
 }
 
 /** Returns the slots of the selected columns, followed by those of the condition. */
-export function collectSlots(plan: SelectPlan): Slot[] {
+export function collectSlots(plan: SelectPlan): ValueSlot[] {
   const slots = selectedSlots(plan);
   const { condition } = plan.compiled;
   if (condition !== undefined) addConditionSlots(slots, condition);
@@ -39,7 +39,7 @@ export function collectSlots(plan: SelectPlan): Slot[] {
 /**
  * Adds the slots that a condition reads. Their type is "unknown" unless the condition casts them.
  */
-export function addConditionSlots(slots: Slot[], condition: Expression): void {
+export function addConditionSlots(slots: ValueSlot[], condition: Expression): void {
   anyExpression(condition, (part) => {
     if (part.kind === "reference" && part.cast !== "tag") {
       add(slots, { name: part.name, type: castType(part) ?? "unknown" });
@@ -52,13 +52,13 @@ export function addConditionSlots(slots: Slot[], condition: Expression): void {
  * Returns the indexes of the slots that InfluxDB 1.x uses to order points with equal times. With
  * the plain columns sorted by name, these are the leading string and tag columns.
  */
-export function tieSlots(plan: SelectPlan, slots: readonly Slot[]): number[] {
-  const plain: Slot[] = [];
+export function tieBreakSlots(plan: SelectPlan, slots: readonly ValueSlot[]): number[] {
+  const plain: ValueSlot[] = [];
   const visit = (expression: Expression): void => {
     if (expression.kind === "call" && !isMathFunction(expression.name)) return;
     if (expression.kind === "reference") {
       add(plain, { name: expression.name, type: plan.typeOfReference(expression) });
-    } else for (const part of partsOf(expression)) visit(part);
+    } else for (const part of childExpressions(expression)) visit(part);
   };
   for (const { expression } of plan.fields) visit(expression);
   plain.sort((a, b) => compareKeys(a.name, b.name));

@@ -13,8 +13,8 @@ import type { BinaryOperator, Call, Expression, Reference } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
 import {
   addInt,
-  bitsOfInts,
-  fitInto,
+  applyBitwiseOperator,
+  toIntegerInRange,
   multiplyInt,
   remainderInt,
   subtractInt,
@@ -22,30 +22,31 @@ import {
   toUnsigned,
   truncateToInt,
 } from "../../functions/int64.ts";
-import { computeMath, isMathFunction, keepsInteger } from "../../functions/math.ts";
+import { computeMath, isMathFunction, preservesIntegerType } from "../../functions/math.ts";
 import type { Value } from "../../result.ts";
 import { QueryError } from "../compile/query-error.ts";
-import { isWholeType } from "../../column-type.ts";
-import { floatResult } from "../compile/reduce.ts";
+import { isIntegerType } from "../../column-type.ts";
+import { applyFloatOperator } from "../compile/reduce.ts";
 
 /** A compiled expression over rows of type R. */
-export interface Compiled<R> {
+export interface CompiledExpression<R> {
   readonly type: ColumnType;
   readonly evaluate: (row: R) => Value;
 }
 
 /** Defines how references and calls (other than mathematical ones) get their value from a row. */
-export type Resolve<R> = (leaf: Reference | Call) => Compiled<R>;
+export type LeafResolver<R> = (leaf: Reference | Call) => CompiledExpression<R>;
 
 /** Whether integer division truncates ("whole", in conditions) or not ("exact", in columns). */
-export type Division = "whole" | "exact";
+export type IntegerDivisionMode = "whole" | "exact";
 
 export function compileExpression<R>(
   expression: Expression,
-  resolve: Resolve<R>,
-  division: Division = "exact",
-): Compiled<R> {
-  const compile = (part: Expression): Compiled<R> => compileExpression(part, resolve, division);
+  resolve: LeafResolver<R>,
+  division: IntegerDivisionMode = "exact",
+): CompiledExpression<R> {
+  const compile = (part: Expression): CompiledExpression<R> =>
+    compileExpression(part, resolve, division);
   switch (expression.kind) {
     case "parens":
       return compile(expression.inner);
@@ -70,7 +71,9 @@ export function compileExpression<R>(
         evaluate: (row) => {
           const value = operand.evaluate(row);
           if (value === null) return false;
-          return items.some((item) => compare("=", value, item.evaluate(row))) !== isNegated;
+          return (
+            items.some((item) => evaluateComparison("=", value, item.evaluate(row))) !== isNegated
+          );
         },
       };
     }
@@ -85,8 +88,8 @@ export function compileExpression<R>(
           const value = operand?.evaluate(row) ?? null;
           if (value === null) return false;
           const isInside =
-            compare(">=", value, low?.evaluate(row) ?? null) &&
-            compare("<=", value, high?.evaluate(row) ?? null);
+            evaluateComparison(">=", value, low?.evaluate(row) ?? null) &&
+            evaluateComparison("<=", value, high?.evaluate(row) ?? null);
           return isInside !== isNegated;
         },
       };
@@ -113,7 +116,7 @@ export function literalValue(expression: Expression): Value | undefined {
   }
 }
 
-function compileLiteral<R>(expression: Expression): Compiled<R> {
+function compileLiteral<R>(expression: Expression): CompiledExpression<R> {
   const isTime = expression.kind === "duration" || expression.kind === "time";
   const value = isTime ? null : literalValue(expression);
   if (value === undefined) throw new QueryError(`invalid expression type: ${expression.kind}`);
@@ -137,13 +140,13 @@ function literalType(expression: Expression): ColumnType {
   }
 }
 
-type Compile<R> = (expression: Expression) => Compiled<R>;
+type Compile<R> = (expression: Expression) => CompiledExpression<R>;
 
-function compileMath<R>(call: Call, compile: Compile<R>): Compiled<R> {
+function compileMath<R>(call: Call, compile: Compile<R>): CompiledExpression<R> {
   const args = call.args.map(compile);
   const given = args[0]?.type;
-  const isInteger = isWholeType(given);
-  const type = isInteger && keepsInteger(call.name) ? given : "float";
+  const isInteger = isIntegerType(given);
+  const type = isInteger && preservesIntegerType(call.name) ? given : "float";
   return {
     type,
     evaluate: (row) =>
@@ -158,8 +161,8 @@ function compileMath<R>(call: Call, compile: Compile<R>): Compiled<R> {
 function compileBinary<R>(
   expression: Extract<Expression, { kind: "binary" }>,
   compile: Compile<R>,
-  division: Division,
-): Compiled<R> {
+  division: IntegerDivisionMode,
+): CompiledExpression<R> {
   const { operator } = expression;
   const left = compile(expression.left);
   if (operator === "=~" || operator === "!~") {
@@ -184,11 +187,11 @@ function compileBinary<R>(
   if (isComparison(operator)) {
     return {
       type: "boolean",
-      evaluate: (row) => compare(operator, left.evaluate(row), right.evaluate(row)),
+      evaluate: (row) => evaluateComparison(operator, left.evaluate(row), right.evaluate(row)),
     };
   }
   const isInteger = left.type === "integer" && right.type === "integer";
-  if (!isInteger && isWholeType(left.type) && isWholeType(right.type)) {
+  if (!isInteger && isIntegerType(left.type) && isIntegerType(right.type)) {
     return {
       type: "unsigned",
       evaluate: (row) => computeUnsigned(operator, left.evaluate(row), right.evaluate(row)),
@@ -232,7 +235,7 @@ function isComparison(operator: BinaryOperator): operator is Comparison {
  * Compares two values. The result is false for nulls, for mismatched types, and for ordering
  * comparisons of anything but numbers.
  */
-export function compare(operator: Comparison, a: Value, b: Value): boolean {
+export function evaluateComparison(operator: Comparison, a: Value, b: Value): boolean {
   if (a === null || b === null) return false;
   const isNumeric = isNumber(a) && isNumber(b);
   if (!isNumeric && typeof a !== typeof b) return false;
@@ -281,7 +284,7 @@ function compute(
 ): Value {
   if (isNumber(a) && isNumber(b)) {
     if (isInteger) return computeInts(operator, a, b);
-    return floatResult(operator, Number(a), Number(b)) ?? null;
+    return applyFloatOperator(operator, Number(a), Number(b)) ?? null;
   }
   if (typeof a === "boolean") return booleanBits(operator, a, b ?? false);
   if (typeof b === "boolean") return a === null ? booleanBits(operator, false, b) : null;
@@ -311,7 +314,7 @@ function computeInts(operator: BinaryOperator, a: number | bigint, b: number | b
     case "&":
     case "|":
     case "^":
-      return bitsOfInts(operator, a, b);
+      return applyBitwiseOperator(operator, a, b);
     default:
       return null;
   }
@@ -336,10 +339,10 @@ export function castValue(value: Value, type: ColumnType): Value {
     case "float":
       return isNumber(value) ? Number(value) : null;
     case "integer":
-      if (typeof value === "bigint") return fitInto(value, type) ?? null;
+      if (typeof value === "bigint") return toIntegerInRange(value, type) ?? null;
       return typeof value === "number" ? truncateToInt(value) : null;
     case "unsigned":
-      return isNumber(value) ? (fitInto(value, type) ?? null) : null;
+      return isNumber(value) ? (toIntegerInRange(value, type) ?? null) : null;
     case "string":
     case "tag":
       return typeof value === "string" ? value : null;

@@ -13,32 +13,32 @@ import type { SeriesSource } from "../../point-shards.ts";
 import type { SelectContext } from "../../result.ts";
 import type { FieldInfo, Tags } from "../../select-data.ts";
 import { anyExpression } from "../../walk.ts";
-import type { MixedColumn } from "./cast-column.ts";
-import { keepsValues } from "./cast-column.ts";
+import type { MixedTypeColumn } from "./cast-column.ts";
+import { castPreservesValues } from "./cast-column.ts";
 import type { SourceColumns } from "./expand.ts";
 import type { List } from "./list.ts";
-import { MadeList } from "./list.ts";
-import type { PausedWork } from "./pacer.ts";
-import type { MeasurementInput, RowInput, SelectPlan, Slot } from "./plan.ts";
-import type { Binding } from "./points.ts";
+import { LazyList } from "./list.ts";
+import type { PausableWork } from "./pacer.ts";
+import type { MeasurementInput, RowInput, SelectPlan, ValueSlot } from "./plan.ts";
+import type { SlotBinding } from "./points.ts";
 import { Points, SelectedBatch, tagValue } from "./points.ts";
-import type { Filter, FilterField } from "./predicate.ts";
+import type { PointFilter, FilterField } from "./predicate.ts";
 import { compileFilter, isTag, reduceForTags } from "./predicate.ts";
 import { QueryError } from "../compile/query-error.ts";
 import { castType } from "../compile/types.ts";
-import { compareTags, seekSeries } from "./series-finder.ts";
+import { compareTags, findSeriesInSteps } from "./series-finder.ts";
 import { TagTable } from "./tag-table.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { windowOf } from "../compile/windows.ts";
 
 /** The number of series processed between two pauses. */
-const SERIES_UNPAUSED = 64;
+const SERIES_PER_STEP = 64;
 /** The default number of series above which stream objects are created lazily. */
 const FEW_SERIES = 10_000;
 /** The estimated memory usage of a stream object, including its tags. */
 const STREAM_BYTES = 700;
 
-export interface Stream {
+export interface PointStream {
   readonly tags: Tags;
   /** Whether the stream is concatenated with others instead of merged by time (see RowGroup). */
   readonly isUnordered: boolean;
@@ -53,24 +53,24 @@ export interface Stream {
 
 export interface StoredSeries {
   readonly source: SeriesSource;
-  readonly binding: Binding;
+  readonly binding: SlotBinding;
   readonly id: number;
   /** The filter for the series' points, or "all" if every point matches. */
-  readonly filter: Filter | "all";
+  readonly filter: PointFilter | "all";
 }
 
-export interface Group {
+export interface ResultGroup {
   readonly name: string;
   /** The values of the GROUP BY tags, sorted by tag name. */
   readonly tags: Tags;
-  readonly streams: List<Stream>;
+  readonly streams: List<PointStream>;
   /** The group's index within its SELECT. It is set only if the points are sharded. */
   readonly place?: number;
 }
 
 export interface GroupSettings {
   readonly context: SelectContext;
-  readonly slots: readonly Slot[];
+  readonly slots: readonly ValueSlot[];
   /** Whether the order of the streams affects the result. */
   readonly isOrdered: boolean;
   /** Counts points read; throws when there are too many. */
@@ -83,10 +83,13 @@ interface Members {
   nameOf(member: number): string;
   tagsOf(member: number): Tags;
   /** Returns a member's stream, or undefined if the condition excludes all of its points. */
-  streamOf(member: number, tags: Tags): Stream | undefined;
+  streamOf(member: number, tags: Tags): PointStream | undefined;
 }
 
-export function* planGroups(plan: SelectPlan, settings: GroupSettings): PausedWork<List<Group>> {
+export function* planGroups(
+  plan: SelectPlan,
+  settings: GroupSettings,
+): PausableWork<List<ResultGroup>> {
   const inputs: Members[] = [];
   for (const input of plan.inputs) {
     inputs.push(
@@ -105,13 +108,13 @@ function* groupFew(
   inputs: readonly Members[],
   { dimensions }: SelectPlan,
   { isOrdered, context }: GroupSettings,
-): PausedWork<List<Group>> {
+): PausableWork<List<ResultGroup>> {
   const groups = new Map<string, OpenGroup>();
   let seen = 0;
   for (const input of inputs) {
     context.memory.hold(input.count * STREAM_BYTES);
     for (let member = 0; member < input.count; member++) {
-      if (++seen % SERIES_UNPAUSED === 0) yield;
+      if (++seen % SERIES_PER_STEP === 0) yield;
       const tags = input.tagsOf(member);
       const stream = input.streamOf(member, tags);
       if (stream === undefined) continue;
@@ -136,7 +139,7 @@ function* groupMany(
   inputs: readonly Members[],
   { dimensions }: SelectPlan,
   { isOrdered, context }: GroupSettings,
-): PausedWork<List<Group>> {
+): PausableWork<List<ResultGroup>> {
   const total = inputs.reduce((sum, { count }) => sum + count, 0);
   context.memory.hold(total * 8);
   const table = new TagTable(total, context.memory);
@@ -149,7 +152,7 @@ function* groupMany(
   let seen = 0;
   for (const [place, input] of inputs.entries()) {
     for (let member = 0; member < input.count; member++) {
-      if (++seen % SERIES_UNPAUSED === 0) yield;
+      if (++seen % SERIES_PER_STEP === 0) yield;
       const tags = input.tagsOf(member);
       if (input.streamOf(member, tags) === undefined) continue;
       table.add(input.nameOf(member), tags);
@@ -158,15 +161,15 @@ function* groupMany(
     }
   }
   const { places, starts } = yield* table.group(dimensions, isOrdered);
-  const streamAt = (at: number): Stream => {
+  const streamAt = (at: number): PointStream => {
     const member = places[at] ?? 0;
     const input = must(inputs[inputOf[member] ?? 0]);
     return must(input.streamOf(memberOf[member] ?? 0, table.tagsOf(member)));
   };
-  return new MadeList(starts.length - 1, (group): Group => {
+  return new LazyList(starts.length - 1, (group): ResultGroup => {
     const start = starts[group] ?? 0;
     const first = places[start] ?? 0;
-    const streams = new MadeList(
+    const streams = new LazyList(
       (starts[group + 1] ?? 0) - start,
       (at) => streamAt(start + at),
       (at) => places[start + at] ?? 0,
@@ -181,8 +184,8 @@ interface Scope {
   readonly settings: GroupSettings;
 }
 
-interface OpenGroup extends Group {
-  readonly streams: Stream[];
+interface OpenGroup extends ResultGroup {
+  readonly streams: PointStream[];
 }
 
 function groupOf(groups: Map<string, OpenGroup>, name: string, tags: Tags): OpenGroup {
@@ -202,7 +205,7 @@ const noMembers: Members = {
   streamOf: () => undefined,
 };
 
-function* seriesOf(input: MeasurementInput, { plan, settings }: Scope): PausedWork<Members> {
+function* seriesOf(input: MeasurementInput, { plan, settings }: Scope): PausableWork<Members> {
   const { context } = settings;
   const { info } = input;
   const { condition } = plan.compiled;
@@ -212,7 +215,11 @@ function* seriesOf(input: MeasurementInput, { plan, settings }: Scope): PausedWo
   const streams = new SeriesStreams(source, { view: context.data, countPoints });
   const { binding, filters } = streams;
   if (binding.places.every((place) => place === -1)) return noMembers;
-  const ids = yield* seekSeries(condition, { data: context.data, info, isField: filters.isField });
+  const ids = yield* findSeriesInSteps(condition, {
+    data: context.data,
+    info,
+    isField: filters.isField,
+  });
   const needsTags =
     settings.isOrdered ||
     plan.dimensions.length > 0 ||
@@ -245,11 +252,15 @@ class Filters {
   readonly needsTags: boolean;
   readonly isField: IsField;
   readonly #condition: Expression | undefined;
-  readonly #binding: Binding;
+  readonly #binding: SlotBinding;
   readonly #columns: SourceColumns;
-  #shared: Filter | "all" | undefined;
+  #shared: PointFilter | "all" | undefined;
 
-  constructor(condition: Expression | undefined, binding: Binding, { columns, isField }: Names) {
+  constructor(
+    condition: Expression | undefined,
+    binding: SlotBinding,
+    { columns, isField }: Names,
+  ) {
     this.#condition = condition;
     this.#binding = binding;
     this.#columns = columns;
@@ -262,7 +273,7 @@ class Filters {
   /**
    * Returns the point filter for a series, "all" if every point matches, or undefined if none can.
    */
-  forTags(tags: Tags): Filter | "all" | undefined {
+  forTags(tags: Tags): PointFilter | "all" | undefined {
     const condition = this.#condition;
     if (condition === undefined) return "all";
     if (!this.needsTags && this.#shared !== undefined) return this.#shared;
@@ -280,7 +291,7 @@ class Filters {
 
 /** Returns a function that finds the slot and type of a field that a condition references. */
 export function fieldFinder(
-  slots: readonly Slot[],
+  slots: readonly ValueSlot[],
   columns: SourceColumns,
 ): (reference: Reference) => FilterField {
   return (reference) => {
@@ -293,7 +304,7 @@ export function fieldFinder(
   };
 }
 
-interface FieldBinding extends Binding {
+interface FieldBinding extends SlotBinding {
   /** The ids of the fields to scan, in the order of the batch's columns. */
   readonly fieldIds: readonly number[];
 }
@@ -301,11 +312,11 @@ interface FieldBinding extends Binding {
 /** Maps a query's slots to the fields and tags of a measurement. */
 export function bindMeasurement(
   { fields, columns }: { fields: readonly FieldInfo[]; columns: SourceColumns },
-  slots: readonly Slot[],
+  slots: readonly ValueSlot[],
 ): FieldBinding {
   const tagSlots = new Map<number, string>();
   const castSlots = new Set<number>();
-  const mixedSlots = new Map<number, MixedColumn>();
+  const mixedSlots = new Map<number, MixedTypeColumn>();
   const places: number[] = [];
   const fieldIds: number[] = [];
   for (const [index, slot] of slots.entries()) {
@@ -314,7 +325,7 @@ export function bindMeasurement(
     const field = own && fields.find(({ name }) => name === slot.name);
     places.push(field === undefined ? -1 : fieldIds.length);
     if (own === undefined || field === undefined) continue;
-    if (!keepsValues(own, slot.type)) castSlots.add(index);
+    if (!castPreservesValues(own, slot.type)) castSlots.add(index);
     const { forms, isSet } = field;
     if (forms !== undefined) {
       const type = slot.type === "unknown" ? own : slot.type;
@@ -357,10 +368,10 @@ export class SeriesStreams {
   }
 }
 
-export class SeriesStream implements Stream, StoredSeries {
+export class SeriesStream implements PointStream, StoredSeries {
   readonly id: number;
   readonly tags: Tags;
-  readonly filter: Filter | "all";
+  readonly filter: PointFilter | "all";
   readonly binding: FieldBinding;
   readonly isUnordered = false;
   readonly rowTies = undefined;
@@ -398,8 +409,8 @@ export class SeriesStream implements Stream, StoredSeries {
 }
 
 interface Filtered {
-  readonly binding: Binding;
-  readonly filter: Filter | "all";
+  readonly binding: SlotBinding;
+  readonly filter: PointFilter | "all";
   readonly tags: Tags;
 }
 
@@ -416,7 +427,7 @@ function filtered(batch: PointBatch, { binding, filter, tags }: Filtered): Point
   return new Points(new SelectedBatch(batch, rows), binding, tags);
 }
 
-function* rowsOf(input: RowInput, { plan, settings }: Scope): PausedWork<Members> {
+function* rowsOf(input: RowInput, { plan, settings }: Scope): PausableWork<Members> {
   const { source } = input;
   const binding = bindRows(input, settings.slots);
   // A condition treats every column of a subquery as a field, even if its type is unknown.
@@ -459,7 +470,7 @@ function boundsOfRows(bounds: TimeBounds, { compiled }: SelectPlan): TimeBounds 
   return { ...bounds, from };
 }
 
-function bindRows({ source }: RowInput, slots: readonly Slot[]): Binding {
+function bindRows({ source }: RowInput, slots: readonly ValueSlot[]): SlotBinding {
   const tagSlots = new Map<number, string>();
   const places = slots.map((slot, index) => {
     const place = source.columnNames.indexOf(slot.name);

@@ -1,15 +1,15 @@
 /** Applies SLIMIT and SOFFSET to the series of a SELECT. */
 import { compareKeys } from "../../../base/key.ts";
 import type { SelectStatement } from "../../ast.ts";
-import { sortPlaces } from "../../functions/paused-sort.ts";
-import { HeldPart } from "../../held-memory.ts";
-import type { HeldMemory } from "../../held-memory.ts";
-import type { Group } from "./groups.ts";
+import { stableSortIndexes } from "../../functions/paused-sort.ts";
+import { MemoryScope } from "../../held-memory.ts";
+import type { MemoryAccount } from "../../held-memory.ts";
+import type { ResultGroup } from "./groups.ts";
 import type { List } from "./list.ts";
-import { pickFrom } from "./list.ts";
-import type { PausedWork } from "./pacer.ts";
+import { selectByIndexes } from "./list.ts";
+import type { PausableWork } from "./pacer.ts";
 
-const GROUPS_UNPAUSED = 256;
+const GROUPS_PER_STEP = 256;
 /** The estimated memory overhead of a sort key, excluding its characters. */
 const KEY_BYTES = 40;
 
@@ -18,22 +18,22 @@ const KEY_BYTES = 40;
  * their order. As in InfluxDB 1.x, SOFFSET without SLIMIT returns no series.
  */
 export function* limitSeries(
-  groups: List<Group>,
+  groups: List<ResultGroup>,
   { slimit, soffset }: SelectStatement,
-  memory: HeldMemory,
-): PausedWork<List<Group>> {
+  memory: MemoryAccount,
+): PausableWork<List<ResultGroup>> {
   if (slimit === 0 && soffset === 0) return groups;
   const names: string[] = [];
   const keys: string[] = [];
-  const part = new HeldPart(memory);
+  const part = new MemoryScope(memory);
   for (const group of groups) {
     const key = countingKey(group);
     part.hold(KEY_BYTES + key.length);
     names.push(group.name);
     keys.push(key);
-    if (keys.length % GROUPS_UNPAUSED === 0) yield;
+    if (keys.length % GROUPS_PER_STEP === 0) yield;
   }
-  const order = yield* sortPlaces(
+  const order = yield* stableSortIndexes(
     Uint32Array.from(keys, (_key, place) => place),
     (a, b) => compareKeys(keys[a] ?? "", keys[b] ?? ""),
   );
@@ -46,13 +46,13 @@ export function* limitSeries(
     if (count >= soffset && count < soffset + slimit) kept.push(place);
   }
   part.end();
-  return pickFrom(groups, Uint32Array.from(kept).sort());
+  return selectByIndexes(groups, Uint32Array.from(kept).sort());
 }
 
 /**
  * Returns the key by which InfluxDB 1.x orders series for SLIMIT: the tag names, then the values.
  */
-function countingKey({ tags }: Group): string {
+function countingKey({ tags }: ResultGroup): string {
   const present = tags
     .filter(([, value]) => value !== "")
     .toSorted(([a], [b]) => compareKeys(a, b));

@@ -2,8 +2,8 @@
  * Lazy sequences: an item is created when it is requested. A query over very many series holds a
  * few numbers for each; the objects of a series only exist while it is read.
  */
-import { sortPlaces } from "../../functions/paused-sort.ts";
-import type { PausedWork } from "./pacer.ts";
+import { stableSortIndexes } from "../../functions/paused-sort.ts";
+import type { PausableWork } from "./pacer.ts";
 
 export interface List<T> extends Iterable<T> {
   readonly length: number;
@@ -12,7 +12,7 @@ export interface List<T> extends Iterable<T> {
   readonly storedAt?: ((place: number) => number) | undefined;
 }
 
-export class MadeList<T> implements List<T> {
+export class LazyList<T> implements List<T> {
   readonly length: number;
   readonly storedAt: List<T>["storedAt"];
   readonly #make: (place: number) => T;
@@ -33,21 +33,21 @@ export class MadeList<T> implements List<T> {
 }
 
 /** Returns a lazy list of the items at the given indexes. The items are not cached. */
-export function pickFrom<T>(list: List<T>, places: Uint32Array): List<T> {
-  return mapList(new MadeList(places.length, (at) => places[at] ?? 0), (place) => {
+export function selectByIndexes<T>(list: List<T>, places: Uint32Array): List<T> {
+  return mapList(new LazyList(places.length, (at) => places[at] ?? 0), (place) => {
     return list.at(place) as T;
   });
 }
 
 export function mapList<T, U>(list: List<T>, change: (item: T) => U): List<U> {
-  return new MadeList(list.length, (place) => change(list.at(place) as T));
+  return new LazyList(list.length, (place) => change(list.at(place) as T));
 }
 
 export function reversedList<T>(list: List<T>): List<T> {
   if (Array.isArray(list)) return (list as readonly T[]).toReversed();
   const last = list.length - 1;
   const { storedAt } = list;
-  return new MadeList(
+  return new LazyList(
     list.length,
     (place) => list.at(last - place) as T,
     storedAt === undefined ? undefined : (place) => storedAt(last - place),
@@ -55,11 +55,11 @@ export function reversedList<T>(list: List<T>): List<T> {
 }
 
 /** Returns the indexes of all items in storage order. */
-export function* storedOrder(list: List<unknown>): PausedWork<Uint32Array> {
+export function* indexesInStorageOrder(list: List<unknown>): PausableWork<Uint32Array> {
   const places = new Uint32Array(list.length);
   for (let place = 0; place < places.length; place++) places[place] = place;
   const { storedAt } = list;
   if (storedAt === undefined) return places;
   const stored = Float64Array.from(places, storedAt);
-  return yield* sortPlaces(places, (a, b) => (stored[a] ?? 0) - (stored[b] ?? 0));
+  return yield* stableSortIndexes(places, (a, b) => (stored[a] ?? 0) - (stored[b] ?? 0));
 }

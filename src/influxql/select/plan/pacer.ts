@@ -6,25 +6,28 @@ import type { SelectContext } from "../../result.ts";
 const SLICE_MS = 5;
 
 /** A potentially long computation, written as a generator that yields wherever it can be paused. */
-export type PausedWork<T> = Generator<undefined, T, undefined>;
+export type PausableWork<T> = Generator<undefined, T, undefined>;
 
 /** Runs the work to completion without pausing. */
-export function finishWork<T>(work: PausedWork<T>): T {
+export function runWithoutPausing<T>(work: PausableWork<T>): T {
   for (;;) {
     const step = work.next();
     if (step.done === true) return step.value;
   }
 }
 
-export type Pace = Pick<SelectContext, "clock" | "pause" | "signal">;
+export type PacingContext = Pick<SelectContext, "clock" | "pause" | "signal">;
 
 /** Creates the pacing context for background work, which has no client request. */
-export function paceOn(clock: Clock, signal: Pace["signal"] = new AbortController().signal): Pace {
+export function createPacingContext(
+  clock: Clock,
+  signal: PacingContext["signal"] = new AbortController().signal,
+): PacingContext {
   const pause = (): Promise<void> => new Promise((resolve) => clock.soon(resolve));
   return { signal, pause, clock: () => clock.monotonic() };
 }
 
-export class Pacer<Context extends Pace = SelectContext> {
+export class Pacer<Context extends PacingContext = SelectContext> {
   readonly context: Context;
   #since: number;
 
@@ -39,7 +42,7 @@ export class Pacer<Context extends Pace = SelectContext> {
   }
 
   /** Runs the work to completion, pausing whenever a time slice is used up. */
-  async run<T>(work: PausedWork<T>): Promise<T> {
+  async run<T>(work: PausableWork<T>): Promise<T> {
     for (;;) {
       const step = work.next();
       if (step.done === true) return step.value;

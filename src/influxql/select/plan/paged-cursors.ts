@@ -7,19 +7,19 @@
 import type { Column } from "../../../models/series/columns/column.ts";
 import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
-import { timeAt } from "../../../models/series/catalog/series-time.ts";
+import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import type { ColumnType } from "../../column-type.ts";
-import type { HeldMemory } from "../../held-memory.ts";
+import type { MemoryAccount } from "../../held-memory.ts";
 import type { Value } from "../../result.ts";
-import type { Stream } from "./groups.ts";
+import type { PointStream } from "./groups.ts";
 import type { List } from "./list.ts";
-import type { Binding } from "./points.ts";
-import { copyBinding, Points } from "./points.ts";
+import type { SlotBinding } from "./points.ts";
+import { bindingForCopies, Points } from "./points.ts";
 import type { CursorOptions, StreamCursors } from "./stream-cursors.ts";
-import { takesPart } from "./stream-cursors.ts";
+import { isPointIncluded } from "./stream-cursors.ts";
 import type { StreamHeap } from "./stream-heap.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
-import { isWholeType } from "../../column-type.ts";
+import { isIntegerType } from "../../column-type.ts";
 
 /**
  * The approximate total number of values in all pages. The fewer the streams, the longer each page.
@@ -32,7 +32,7 @@ const PAGE_BYTES = 100;
 const VALUE_BYTES = 24;
 
 interface Page {
-  readonly binding: Binding;
+  readonly binding: SlotBinding;
   readonly values: Value[];
   /** Whether the stream may have more points after this page. */
   readonly isCut: boolean;
@@ -41,8 +41,8 @@ interface Page {
 export class PagedCursors implements StreamCursors {
   readonly #heap: StreamHeap;
   readonly #options: CursorOptions;
-  readonly #streams: List<Stream>;
-  readonly #memory: HeldMemory;
+  readonly #streams: List<PointStream>;
+  readonly #memory: MemoryAccount;
   readonly #pages: Page[] = [];
   /** The target number of values per page. */
   readonly #length: number;
@@ -53,8 +53,8 @@ export class PagedCursors implements StreamCursors {
     heap: StreamHeap,
     options: CursorOptions,
     from: {
-      readonly streams: List<Stream>;
-      readonly memory: HeldMemory;
+      readonly streams: List<PointStream>;
+      readonly memory: MemoryAccount;
       readonly pagedValues: number | undefined;
     },
   ) {
@@ -65,15 +65,15 @@ export class PagedCursors implements StreamCursors {
     this.#memory = from.memory;
   }
 
-  open(place: number, stream: Stream): boolean | Promise<boolean> {
+  open(place: number, stream: PointStream): boolean | Promise<boolean> {
     return this.#read(place, stream, { ...this.#options.bounds, takesFew: true });
   }
 
   next(place: number): boolean | Promise<boolean> {
     const { binding, values, isCut } = this.#pageOf(place);
     const start = (this.#starts[place] ?? 0) + HEAD + binding.slots.length;
-    if (start < values.length) return this.#stand(place, start);
-    const last = timeAt(this.#heap.hours[place] ?? 0, this.#heap.offsets[place] ?? 0);
+    if (start < values.length) return this.#moveTo(place, start);
+    const last = timeAtOffset(this.#heap.hours[place] ?? 0, this.#heap.offsets[place] ?? 0);
     this.#drop(place);
     const stream = isCut ? this.#streams.at(place) : undefined;
     if (stream === undefined) return false;
@@ -101,7 +101,7 @@ export class PagedCursors implements StreamCursors {
     return this.#pages[place] as Page;
   }
 
-  #stand(place: number, start: number): boolean {
+  #moveTo(place: number, start: number): boolean {
     const { values } = this.#pageOf(place);
     this.#starts[place] = start;
     this.#heap.hours[place] = Number(values[start]);
@@ -109,7 +109,7 @@ export class PagedCursors implements StreamCursors {
     return true;
   }
 
-  #read(place: number, stream: Stream, bounds: TimeBounds): boolean | Promise<boolean> {
+  #read(place: number, stream: PointStream, bounds: TimeBounds): boolean | Promise<boolean> {
     const source = stream.read(bounds);
     const copy = new PageCopy(this.#options, this.#length);
     if (Symbol.iterator in source) {
@@ -134,7 +134,7 @@ export class PagedCursors implements StreamCursors {
     const page = { binding, values, isCut };
     this.#memory.hold(bytesOf(page));
     this.#pages[place] = page;
-    return this.#stand(place, 0);
+    return this.#moveTo(place, 0);
   }
 
   #drop(place: number): void {
@@ -158,7 +158,7 @@ function bytesOf({ values }: Page): number {
 
 /** Collects the next points of a stream into a page. */
 class PageCopy {
-  binding: Binding | undefined;
+  binding: SlotBinding | undefined;
   readonly values: Value[] = [];
   isCut = false;
   readonly #options: CursorOptions;
@@ -189,7 +189,7 @@ class PageCopy {
     const { binding, count, offsets, startHour } = points;
     for (let at = 0; at < count && values.length < length; at++) {
       const row = bounds.isAscending ? at : count - 1 - at;
-      if (!takesPart(points, row, driving)) continue;
+      if (!isPointIncluded(points, row, driving)) continue;
       this.binding = binding;
       values.push(startHour, offsets[row] ?? 0);
       for (let slot = 0; slot < binding.slots.length; slot++) values.push(points.value(slot, row));
@@ -198,13 +198,13 @@ class PageCopy {
 }
 
 /** Wraps a copied point in a single-row batch. */
-function pointOf(binding: Binding, values: readonly Value[]): Points {
+function pointOf(binding: SlotBinding, values: readonly Value[]): Points {
   const tags: (readonly [string, string])[] = [];
   for (const [slot, name] of binding.tagSlots) {
     const value = values[HEAD + slot];
     if (typeof value === "string") tags.push([name, value]);
   }
-  return new Points(new PointCopy(binding, values), copyBinding(binding), tags);
+  return new Points(new PointCopy(binding, values), bindingForCopies(binding), tags);
 }
 
 class PointCopy implements PointBatch {
@@ -212,10 +212,10 @@ class PointCopy implements PointBatch {
   readonly count = 1;
   readonly firstOffset: number;
   readonly lastOffset: number;
-  readonly #binding: Binding;
+  readonly #binding: SlotBinding;
   readonly #values: readonly Value[];
 
-  constructor(binding: Binding, values: readonly Value[]) {
+  constructor(binding: SlotBinding, values: readonly Value[]) {
     this.startHour = Number(values[0]);
     this.firstOffset = Number(values[1]);
     this.lastOffset = this.firstOffset;
@@ -241,7 +241,7 @@ function columnOf(value: Value, type: ColumnType): Column | undefined {
   const present = undefined;
   switch (typeof value) {
     case "number": {
-      const kind = isWholeType(type) ? fieldType[type] : fieldType.float;
+      const kind = isIntegerType(type) ? fieldType[type] : fieldType.float;
       return { type: kind, values: Float64Array.of(value), present };
     }
     case "bigint":

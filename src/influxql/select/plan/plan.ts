@@ -5,8 +5,8 @@
  */
 import { compareKeys } from "../../../base/key.ts";
 import type { Call, Expression, Field, Reference, Source } from "../../ast.ts";
-import { isTop } from "../../functions/function-facts.ts";
-import { binColumn } from "../../functions/histogram.ts";
+import { isTopOrBottom } from "../../functions/function-facts.ts";
+import { histogramBinColumn } from "../../functions/histogram.ts";
 import { isMathFunction } from "../../functions/math.ts";
 import type { SelectContext } from "../../result.ts";
 import type { MeasurementInfo } from "../../select-data.ts";
@@ -20,7 +20,7 @@ import { expandDimensions, expandFields } from "./expand.ts";
 import type { RowSource } from "./row-source.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { TimeRange } from "../compile/time-condition.ts";
-import { castType, strongerType, typeOf } from "../compile/types.ts";
+import { castType, higherPrecedenceType, inferExpressionType } from "../compile/types.ts";
 
 export interface MeasurementInput {
   readonly kind: "measurement";
@@ -35,16 +35,16 @@ export interface RowInput {
   readonly columns: SourceColumns;
 }
 
-export type Input = MeasurementInput | RowInput;
+export type SelectInput = MeasurementInput | RowInput;
 
-export interface Slot {
+export interface ValueSlot {
   readonly name: string;
   readonly type: ColumnType;
 }
 
 export interface SelectPlan {
   readonly compiled: CompiledSelect;
-  readonly inputs: readonly Input[];
+  readonly inputs: readonly SelectInput[];
   /** The result columns, except time. */
   readonly fields: readonly Field[];
   /** Names and types of all columns, time first. */
@@ -70,7 +70,7 @@ export function planSelect(compiled: CompiledSelect, settings: PlanSettings): Se
   const inside = [...settings.outerDimensions];
   for (const part of statement.dimensions) if (part.kind === "reference") inside.push(part.name);
   const scope = { dimensions: inside, range: compiled.typeRange };
-  const inputs: Input[] = [];
+  const inputs: SelectInput[] = [];
   for (const source of statement.sources) {
     for (const input of findInputs(source, settings, scope)) inputs.push(input);
   }
@@ -78,10 +78,10 @@ export function planSelect(compiled: CompiledSelect, settings: PlanSettings): Se
   const own = expandDimensions(statement.dimensions, columns);
   const dimensions = [...new Set([...own, ...settings.outerDimensions])].toSorted(compareKeys);
   const expanded = expandFields(compiled.fields, { columns, dimensions: statement.dimensions });
-  const fields = expanded.flatMap(withOwnColumns);
+  const fields = expanded.flatMap(withImplicitColumns);
   const typeOfReference = (reference: Reference): ColumnType =>
     castType(reference) ?? nativeType(reference, columns);
-  const types = fields.map(({ expression }) => typeOf(expression, typeOfReference));
+  const types = fields.map(({ expression }) => inferExpressionType(expression, typeOfReference));
   const calls = uniqueCalls(fields);
   return {
     compiled,
@@ -105,7 +105,7 @@ function findInputs(
   source: Source,
   settings: PlanSettings,
   { dimensions, range }: { readonly dimensions: readonly string[]; readonly range: TimeRange },
-): Input[] {
+): SelectInput[] {
   const { context, makeRowSource } = settings;
   if (source.kind !== "measurement") {
     const rows = makeRowSource(source, dimensions);
@@ -134,13 +134,13 @@ function measurementInput(info: MeasurementInfo): MeasurementInput {
   return { kind: "measurement", info, columns: { fields, tags: new Set(info.tagKeys) } };
 }
 
-function mergedColumns(inputs: readonly Input[]): SourceColumns {
+function mergedColumns(inputs: readonly SelectInput[]): SourceColumns {
   if (inputs.length === 1 && inputs[0]?.kind === "measurement") return inputs[0].columns;
   const fields = new Map<string, ColumnType>();
   const tags = new Set<string>();
   for (const { columns } of inputs) {
     for (const [name, type] of columns.fields) {
-      fields.set(name, strongerType(type, fields.get(name) ?? "unknown"));
+      fields.set(name, higherPrecedenceType(type, fields.get(name) ?? "unknown"));
     }
     for (const tag of columns.tags) tags.add(tag);
   }
@@ -150,18 +150,18 @@ function mergedColumns(inputs: readonly Input[]): SourceColumns {
 /**
  * Adds a call's implicit columns: `host` for top(v, host, 3), and the bins for histogram(v, 10).
  */
-function withOwnColumns(field: Field): Field[] {
+function withImplicitColumns(field: Field): Field[] {
   const { expression } = field;
   const histogram = uniqueCalls([field]).find(({ name }) => name === "histogram");
   if (histogram !== undefined) {
     const counts = field.alias === "" ? "count" : field.alias;
-    const bins = { ...histogram, name: binColumn };
+    const bins = { ...histogram, name: histogramBinColumn };
     return [
       { expression: bins, alias: "" },
       { expression, alias: counts },
     ];
   }
-  if (expression.kind !== "call" || !isTop(expression)) return [field];
+  if (expression.kind !== "call" || !isTopOrBottom(expression)) return [field];
   const extra = expression.args.slice(1, -1).map((arg) => ({ expression: arg, alias: "" }));
   return [field, ...extra];
 }

@@ -7,18 +7,18 @@ import { getOrCreate } from "../../../base/maps.ts";
 import type { Column } from "../../../models/series/columns/column.ts";
 import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { ColumnSummary, PointBatch } from "../../../models/series/columns/series-scan.ts";
-import { timeAt } from "../../../models/series/catalog/series-time.ts";
-import { narrowed } from "../../functions/int64.ts";
+import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
+import { toNumberIfSafe } from "../../functions/int64.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
 import type { Value } from "../../result.ts";
 import type { Tags } from "../../select-data.ts";
-import type { MixedColumn } from "./cast-column.ts";
-import { castColumn, joinedColumn, joinedSummary } from "./cast-column.ts";
-import type { Slot } from "./plan.ts";
+import type { MixedTypeColumn } from "./cast-column.ts";
+import { castColumn, combineVariantColumns, combineVariantSummaries } from "./cast-column.ts";
+import type { ValueSlot } from "./plan.ts";
 
 /** Maps a query's slots to the columns and tags of one input. */
-export interface Binding {
-  readonly slots: readonly Slot[];
+export interface SlotBinding {
+  readonly slots: readonly ValueSlot[];
   /** The index of each slot's column in a batch, or -1 if it has none. */
   readonly places: readonly number[];
   /** The tag name of each slot that reads a tag of the stream. */
@@ -28,7 +28,7 @@ export interface Binding {
   /** The slots whose cast omits or changes values, which makes column summaries unusable. */
   readonly castSlots?: ReadonlySet<number>;
   /** The slots whose field has several type variants. `places` refers to the first variant. */
-  readonly mixedSlots?: ReadonlyMap<number, MixedColumn>;
+  readonly mixedSlots?: ReadonlyMap<number, MixedTypeColumn>;
 }
 
 const absent = Symbol("absent");
@@ -46,13 +46,13 @@ export class Points {
   readonly firstOffset: number;
   readonly lastOffset: number;
   readonly tags: Tags;
-  readonly binding: Binding;
+  readonly binding: SlotBinding;
   readonly #batch: PointBatch;
   readonly #columns: (Column | typeof absent | undefined)[] = [];
   readonly #readers: (SlotReader | undefined)[] = [];
   #offsets: Float64Array | undefined;
 
-  constructor(batch: PointBatch, binding: Binding, tags: Tags) {
+  constructor(batch: PointBatch, binding: SlotBinding, tags: Tags) {
     this.startHour = batch.startHour;
     this.count = batch.count;
     this.firstOffset = batch.firstOffset;
@@ -75,7 +75,8 @@ export class Points {
     const known = this.#columns[slot];
     if (known !== undefined) return known === absent ? undefined : known;
     const mixed = this.binding.mixedSlots?.get(slot);
-    const column = mixed === undefined ? this.#cast(slot) : joinedColumn(this.#batch, mixed);
+    const column =
+      mixed === undefined ? this.#cast(slot) : combineVariantColumns(this.#batch, mixed);
     this.#columns[slot] = column ?? absent;
     return column;
   }
@@ -91,7 +92,7 @@ export class Points {
     const place = this.binding.places[slot] ?? -1;
     if (place === -1) return "absent";
     const mixed = this.binding.mixedSlots?.get(slot);
-    if (mixed !== undefined) return joinedSummary(this.#batch, mixed);
+    if (mixed !== undefined) return combineVariantSummaries(this.#batch, mixed);
     const summary = this.#batch.summary(place);
     return this.binding.castSlots?.has(slot) === true && summary !== "absent" ? undefined : summary;
   }
@@ -115,7 +116,7 @@ export class Points {
   }
 
   time(row: number): bigint {
-    return timeAt(this.startHour, this.offsets[row] ?? 0);
+    return timeAtOffset(this.startHour, this.offsets[row] ?? 0);
   }
 }
 
@@ -125,7 +126,7 @@ export function tagValue(tags: Tags, key: string): string | undefined {
   return undefined;
 }
 
-export function has(column: Column, row: number): boolean {
+export function hasValueAt(column: Column, row: number): boolean {
   return column.present === undefined || column.present[row] === 1;
 }
 
@@ -134,7 +135,7 @@ export function valueAt(column: Column, row: number): FieldValue {
   const value = column.values[row] ?? 0;
   if (typeof value === "number" && column.type !== fieldType.boolean) return value;
   if (column.type === fieldType.boolean) return value === 1;
-  return typeof value === "bigint" ? narrowed(value) : value;
+  return typeof value === "bigint" ? toNumberIfSafe(value) : value;
 }
 
 /** A batch that contains only the given rows of another batch. `rows` must be ascending. */
@@ -216,10 +217,10 @@ function pickFloats(values: Float64Array, rows: Uint32Array): Float64Array {
   return picked;
 }
 
-const copyBindings = new WeakMap<Binding, Binding>();
+const copyBindings = new WeakMap<SlotBinding, SlotBinding>();
 
 /** Returns the binding for copied batches, in which each column's index equals its slot. */
-export function copyBinding(binding: Binding): Binding {
+export function bindingForCopies(binding: SlotBinding): SlotBinding {
   return getOrCreate(copyBindings, binding, () => {
     const { slots, places, tagSlots, isRows } = binding;
     const own = places.map((place, slot) => (place === -1 ? -1 : slot));

@@ -5,18 +5,18 @@
  *
  * A name that is neither a field nor a tag is treated as a missing tag, whose value is "".
  */
-import type { Binary, BinaryOperator, Call, Expression, Reference } from "../../ast.ts";
+import type { BinaryExpression, BinaryOperator, Call, Expression, Reference } from "../../ast.ts";
 import { isNumberType } from "../../../models/series/columns/field-type.ts";
 import type { ColumnType } from "../../column-type.ts";
 import { anyExpression } from "../../walk.ts";
-import type { Compiled } from "./evaluate.ts";
+import type { CompiledExpression } from "./evaluate.ts";
 import { castValue, compileExpression, compilePattern, literalValue } from "./evaluate.ts";
 import type { Points } from "./points.ts";
-import { has } from "./points.ts";
+import { hasValueAt } from "./points.ts";
 import { QueryError } from "../compile/query-error.ts";
 import { castType } from "../compile/types.ts";
 
-export interface TagNames {
+export interface TagLookup {
   /** Returns whether a name refers to a field. */
   readonly isField: (name: string) => boolean;
   /** Returns the series' value for a tag, or "" if it lacks the tag. */
@@ -24,7 +24,7 @@ export interface TagNames {
 }
 
 /** Evaluates the tag comparisons of a condition. Returns a boolean or the remaining expression. */
-export function reduceForTags(condition: Expression, names: TagNames): Expression | boolean {
+export function reduceForTags(condition: Expression, names: TagLookup): Expression | boolean {
   switch (condition.kind) {
     case "parens":
       return reduceForTags(condition.inner, names);
@@ -37,11 +37,11 @@ export function reduceForTags(condition: Expression, names: TagNames): Expressio
     case "binary":
       return reduceBinary(condition, names);
     default:
-      return decided(withTags(condition, names));
+      return evaluateIfConstant(withTags(condition, names));
   }
 }
 
-function reduceBinary(condition: Binary, names: TagNames): Expression | boolean {
+function reduceBinary(condition: BinaryExpression, names: TagLookup): Expression | boolean {
   const { operator } = condition;
   if (operator !== "AND" && operator !== "OR") return reduceComparison(condition, names);
   const left = reduceForTags(condition.left, names);
@@ -52,7 +52,7 @@ function reduceBinary(condition: Binary, names: TagNames): Expression | boolean 
   return { kind: "binary", operator, left, right };
 }
 
-function reduceComparison(condition: Binary, names: TagNames): Expression | boolean {
+function reduceComparison(condition: BinaryExpression, names: TagLookup): Expression | boolean {
   const { operator, left, right } = condition;
   const leftTag = tagNamed(left, names);
   const rightTag = tagNamed(right, names);
@@ -62,7 +62,7 @@ function reduceComparison(condition: Binary, names: TagNames): Expression | bool
   // Tags can only be compared for equality, or with a regular expression.
   const isOfTag = leftTag !== undefined || rightTag !== undefined;
   if (isOfTag && ["<", "<=", ">", ">="].includes(operator)) return false;
-  return decided({
+  return evaluateIfConstant({
     kind: "binary",
     operator,
     left: withTags(left, names),
@@ -75,7 +75,7 @@ function bothTags(operator: BinaryOperator, left: string, right: string): boolea
   return operator === "=" ? left !== "" && right !== "" && left === right : left !== right;
 }
 
-function tagNamed(expression: Expression, names: TagNames): string | undefined {
+function tagNamed(expression: Expression, names: TagLookup): string | undefined {
   if (expression.kind === "parens") return tagNamed(expression.inner, names);
   if (expression.kind !== "reference") return undefined;
   return isTag(expression, names.isField) ? expression.name : undefined;
@@ -89,7 +89,7 @@ export function isTag({ name, cast }: Reference, isField: (name: string) => bool
 }
 
 /** Returns the expression with tags replaced by their values. */
-function withTags(expression: Expression, names: TagNames): Expression {
+function withTags(expression: Expression, names: TagLookup): Expression {
   switch (expression.kind) {
     case "reference": {
       const name = tagNamed(expression, names);
@@ -124,7 +124,7 @@ function withTags(expression: Expression, names: TagNames): Expression {
 }
 
 /** Evaluates a condition that references no fields, and returns any other condition unchanged. */
-function decided(condition: Expression): Expression | boolean {
+function evaluateIfConstant(condition: Expression): Expression | boolean {
   if (anyExpression(condition, ({ kind }) => kind === "reference")) return condition;
   const compiled = compileExpression<undefined>(condition, () => {
     throw new QueryError("invalid condition expression");
@@ -133,7 +133,7 @@ function decided(condition: Expression): Expression | boolean {
 }
 
 /** Returns one flag per point of a batch, which is 1 if the point satisfies the condition. */
-export type Filter = (points: Points) => Uint8Array;
+export type PointFilter = (points: Points) => Uint8Array;
 
 /** A field that a filter reads. */
 export interface FilterField {
@@ -144,7 +144,7 @@ export interface FilterField {
 /** Returns the slot and type of a referenced field, taking its cast into account. */
 type FindField = (reference: Reference) => FilterField;
 
-export function compileFilter(condition: Expression, fieldOf: FindField): Filter {
+export function compileFilter(condition: Expression, fieldOf: FindField): PointFilter {
   if (condition.kind === "binary" && ["AND", "OR"].includes(condition.operator)) {
     const left = compileFilter(condition.left, fieldOf);
     const right = compileFilter(condition.right, fieldOf);
@@ -162,12 +162,12 @@ function combine(left: Uint8Array, right: Uint8Array, isAnd: boolean): Uint8Arra
   return left;
 }
 
-function compileRowFilter(condition: Expression, fieldOf: FindField): Filter {
+function compileRowFilter(condition: Expression, fieldOf: FindField): PointFilter {
   interface Row {
     readonly points: Points;
     readonly row: number;
   }
-  const resolve = (leaf: Reference | Call): Compiled<Row> => {
+  const resolve = (leaf: Reference | Call): CompiledExpression<Row> => {
     if (leaf.kind === "call") {
       throw new QueryError(`invalid function call in condition: ${leaf.name}()`);
     }
@@ -215,7 +215,7 @@ interface Comparand {
 /**
  * Compiles the common case `field > 90` to a tight loop. Returns undefined for other conditions.
  */
-function compileNumberFilter(condition: Expression, fieldOf: FindField): Filter | undefined {
+function compileNumberFilter(condition: Expression, fieldOf: FindField): PointFilter | undefined {
   if (condition.kind !== "binary" || condition.left.kind !== "reference") return undefined;
   if (condition.left.cast !== undefined) return undefined;
   const limit = literalValue(condition.right);
@@ -231,7 +231,7 @@ function compileNumberFilter(condition: Expression, fieldOf: FindField): Filter 
     if (!(column.values instanceof Float64Array)) return byRow(points);
     fill(mask, { values: column.values, limit });
     if (column.present !== undefined) {
-      for (let i = 0; i < mask.length; i++) if (!has(column, i)) mask[i] = 0;
+      for (let i = 0; i < mask.length; i++) if (!hasValueAt(column, i)) mask[i] = 0;
     }
     return mask;
   };
@@ -240,7 +240,11 @@ function compileNumberFilter(condition: Expression, fieldOf: FindField): Filter 
 /**
  * Returns whether a tag value satisfies a comparison with a string or regex. Index lookups use it.
  */
-export function matches(operator: BinaryOperator, value: string, operand: Expression): boolean {
+export function tagValueMatches(
+  operator: BinaryOperator,
+  value: string,
+  operand: Expression,
+): boolean {
   if (operand.kind === "regex") {
     return compilePattern(operand.source).test(value) === (operator === "=~");
   }

@@ -5,7 +5,7 @@ import type { Tags } from "../../select-data.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import type { SourceColumns } from "./expand.ts";
 import type { List } from "./list.ts";
-import type { PausedWork } from "./pacer.ts";
+import type { PausableWork } from "./pacer.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 
 /** One series of the result of a subquery, join or merge. */
@@ -28,5 +28,5 @@ export interface RowSource {
   /** The column names, in the order of the batches' columns. */
   readonly columnNames: readonly string[];
   /** Returns the source's groups in result order. */
-  planGroups(): PausedWork<List<RowGroup>>;
+  planGroups(): PausableWork<List<RowGroup>>;
 }

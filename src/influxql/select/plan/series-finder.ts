@@ -3,11 +3,11 @@
  * posting lists. The result is exact for conditions on tags, and a superset if fields are involved.
  */
 import { compareKeys } from "../../../base/key.ts";
-import type { Binary, Expression } from "../../ast.ts";
+import type { BinaryExpression, Expression } from "../../ast.ts";
 import type { MeasurementInfo, SelectData } from "../../select-data.ts";
-import { finishWork } from "./pacer.ts";
-import type { PausedWork } from "./pacer.ts";
-import { isTag, matches } from "./predicate.ts";
+import { runWithoutPausing } from "./pacer.ts";
+import type { PausableWork } from "./pacer.ts";
+import { isTag, tagValueMatches } from "./predicate.ts";
 
 export interface FinderOptions {
   readonly data: SelectData;
@@ -16,18 +16,18 @@ export interface FinderOptions {
 }
 
 /** The number of tag values processed between two pauses. */
-const VALUES_UNPAUSED = 256;
+const VALUES_PER_STEP = 256;
 
 /** Returns the ids of the candidate series in ascending order. */
 export function findSeries(condition: Expression | undefined, options: FinderOptions): Uint32Array {
-  return finishWork(seekSeries(condition, options));
+  return runWithoutPausing(findSeriesInSteps(condition, options));
 }
 
 /** Works like findSeries(), but can be paused. */
-export function* seekSeries(
+export function* findSeriesInSteps(
   condition: Expression | undefined,
   options: FinderOptions,
-): PausedWork<Uint32Array> {
+): PausableWork<Uint32Array> {
   return (yield* bound(condition, options)) ?? options.data.allSeries(options.info);
 }
 
@@ -35,7 +35,7 @@ export function* seekSeries(
 function* bound(
   condition: Expression | undefined,
   options: FinderOptions,
-): PausedWork<Uint32Array | undefined> {
+): PausableWork<Uint32Array | undefined> {
   switch (condition?.kind) {
     case "parens":
       return yield* bound(condition.inner, options);
@@ -61,9 +61,9 @@ function* bound(
 const noIds: Uint32Array | undefined = new Uint32Array(0);
 
 function* boundOfBinary(
-  condition: Binary,
+  condition: BinaryExpression,
   options: FinderOptions,
-): PausedWork<Uint32Array | undefined> {
+): PausableWork<Uint32Array | undefined> {
   const { operator, left, right } = condition;
   if (operator === "AND" || operator === "OR") {
     const one = yield* bound(left, options);
@@ -78,13 +78,13 @@ function* boundOfBinary(
 
 function* boundOfTag(
   key: string,
-  condition: Binary,
+  condition: BinaryExpression,
   { data, info }: FinderOptions,
-): PausedWork<Uint32Array | undefined> {
+): PausableWork<Uint32Array | undefined> {
   const { operator, right } = condition;
   if (!["=", "!=", "=~", "!~"].includes(operator)) return undefined;
   if (right.kind !== "string" && right.kind !== "regex") return undefined;
-  const takesEmpty = matches(operator, "", right);
+  const takesEmpty = tagValueMatches(operator, "", right);
   if (operator === "=" && right.kind === "string" && !takesEmpty) {
     return data.seriesWithTag(info, key, right.value);
   }
@@ -93,8 +93,8 @@ function* boundOfTag(
   const parts: Uint32Array[] = [];
   let seen = 0;
   for (const { value, series } of data.tagValues(info, key)) {
-    if (matches(operator, value, right) !== takesEmpty) parts.push(series());
-    if (++seen % VALUES_UNPAUSED === 0) yield;
+    if (tagValueMatches(operator, value, right) !== takesEmpty) parts.push(series());
+    if (++seen % VALUES_PER_STEP === 0) yield;
   }
   ids = uniteAll(parts);
   return takesEmpty ? without(data.allSeries(info), ids) : ids;

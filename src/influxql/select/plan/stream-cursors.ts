@@ -1,8 +1,8 @@
 /** Cursors that track the current batch and row of each stream during a merge. */
 import type { Value } from "../../result.ts";
-import type { Stream } from "./groups.ts";
+import type { PointStream } from "./groups.ts";
 import type { Points } from "./points.ts";
-import { has } from "./points.ts";
+import { hasValueAt } from "./points.ts";
 import type { StreamHeap } from "./stream-heap.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 
@@ -17,7 +17,7 @@ export interface CursorOptions {
 /** Cursors addressed by stream index. They also write each stream's current time to the heap. */
 export interface StreamCursors {
   /** Opens a stream at its first point. Returns false if it is empty. */
-  open(place: number, stream: Stream): boolean | Promise<boolean>;
+  open(place: number, stream: PointStream): boolean | Promise<boolean>;
   /** Advances a stream to its next point. Returns false at the end. */
   next(place: number): boolean | Promise<boolean>;
   /** Returns a stream's current batch. rowOf() returns its current row in that batch. */
@@ -28,11 +28,11 @@ export interface StreamCursors {
 }
 
 /** Returns whether a point is included: it is a subquery row or has a value in a `driving` slot. */
-export function takesPart(points: Points, row: number, driving: readonly number[]): boolean {
+export function isPointIncluded(points: Points, row: number, driving: readonly number[]): boolean {
   if (points.isRows) return true;
   for (const slot of driving) {
     const column = points.column(slot);
-    if (column !== undefined && has(column, row)) return true;
+    if (column !== undefined && hasValueAt(column, row)) return true;
   }
   return false;
 }
@@ -40,7 +40,7 @@ export function takesPart(points: Points, row: number, driving: readonly number[
 type Next = () => Points | undefined | Promise<Points | undefined>;
 
 /** Keeps every stream open with its current batch, which is fast but suits only few streams. */
-export class OpenCursors implements StreamCursors {
+export class OpenStreamCursors implements StreamCursors {
   readonly #heap: StreamHeap;
   readonly #bounds: TimeBounds;
   readonly #driving: readonly number[];
@@ -56,7 +56,7 @@ export class OpenCursors implements StreamCursors {
     this.#step = bounds.isAscending ? 1 : -1;
   }
 
-  open(place: number, stream: Stream): boolean | Promise<boolean> {
+  open(place: number, stream: PointStream): boolean | Promise<boolean> {
     this.#next[place] = reader(stream, this.#bounds);
     return this.#nextBatch(place);
   }
@@ -105,7 +105,7 @@ export class OpenCursors implements StreamCursors {
     const points = this.pointsOf(place);
     let row = this.rowOf(place);
     for (; row >= 0 && row < points.count; row += this.#step) {
-      if (!takesPart(points, row, this.#driving)) continue;
+      if (!isPointIncluded(points, row, this.#driving)) continue;
       this.#rows[place] = row;
       this.#heap.hours[place] = points.startHour;
       this.#heap.offsets[place] = points.offsets[row] ?? 0;
@@ -115,7 +115,7 @@ export class OpenCursors implements StreamCursors {
   }
 }
 
-function reader(stream: Stream, bounds: TimeBounds): Next {
+function reader(stream: PointStream, bounds: TimeBounds): Next {
   const source = stream.read(bounds);
   if (Symbol.iterator in source) {
     const iterator = source[Symbol.iterator]();

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { unlimitedMemory } from "../../held-memory.ts";
-import { finishWork } from "./pacer.ts";
+import { runWithoutPausing } from "./pacer.ts";
 import { TagTable } from "./tag-table.ts";
 
 test("TagTable groups series by name and tags, and treats a missing tag as empty", () => {
@@ -14,7 +14,7 @@ test("TagTable groups series by name and tags, and treats a missing tag as empty
   table.add("a", [["host", "b"]]);
   table.add("m", [["zone", "2"]]);
   table.add("m", [["host", "b"]]);
-  const { places, starts } = finishWork(table.group(["host"], true));
+  const { places, starts } = runWithoutPausing(table.group(["host"], true));
   const groups = Array.from(starts.subarray(0, -1), (start, at) => [
     ...places.subarray(start, starts[at + 1]),
   ]);

@@ -4,18 +4,18 @@
  * of a series on demand.
  */
 import { compareKeys } from "../../../base/key.ts";
-import { sortPlaces } from "../../functions/paused-sort.ts";
-import type { HeldMemory } from "../../held-memory.ts";
+import { stableSortIndexes } from "../../functions/paused-sort.ts";
+import type { MemoryAccount } from "../../held-memory.ts";
 import type { Tags } from "../../select-data.ts";
-import type { PausedWork } from "./pacer.ts";
+import type { PausableWork } from "./pacer.ts";
 
 /** The number of series processed between two pauses. */
-const MEMBERS_UNPAUSED = 4096;
+const MEMBERS_PER_STEP = 4096;
 /** The estimated memory usage of a string and its map entry, excluding its characters. */
 const TEXT_BYTES = 72;
 const NUMBER_BYTES = 4;
 
-export interface GroupedPlaces {
+export interface GroupedIndexes {
   /** The member indexes, sorted by group and then in stream order. */
   readonly places: Uint32Array;
   /** The start of each group in `places`, followed by the end of the last group. */
@@ -27,9 +27,9 @@ class TextColumn {
   numbers: Uint32Array;
   texts: string[] = [];
   readonly #known = new Map<string, number>();
-  readonly #memory: HeldMemory;
+  readonly #memory: MemoryAccount;
 
-  constructor(capacity: number, memory: HeldMemory) {
+  constructor(capacity: number, memory: MemoryAccount) {
     memory.hold(capacity * NUMBER_BYTES);
     this.numbers = new Uint32Array(capacity);
     this.#memory = memory;
@@ -50,25 +50,25 @@ class TextColumn {
   }
 
   /** Renumbers the strings in sorted order, so that comparing numbers compares the strings. */
-  *rank(): PausedWork<void> {
+  *rank(): PausableWork<void> {
     this.#known.clear();
     const { texts, numbers } = this;
     const places = Uint32Array.from(texts, (_text, place) => place);
     const compare = (a: number, b: number): number => compareKeys(texts[a] ?? "", texts[b] ?? "");
-    const order = yield* sortPlaces(places, compare);
+    const order = yield* stableSortIndexes(places, compare);
     const ranks = new Uint32Array(texts.length + 1);
     for (let rank = 0; rank < order.length; rank++) ranks[(order[rank] ?? 0) + 1] = rank + 1;
     this.texts = Array.from(order, (place) => texts[place] ?? "");
     for (let member = 0; member < numbers.length; member++) {
       numbers[member] = ranks[numbers[member] ?? 0] ?? 0;
-      if (member % MEMBERS_UNPAUSED === 0) yield;
+      if (member % MEMBERS_PER_STEP === 0) yield;
     }
   }
 }
 
 export class TagTable {
   readonly #capacity: number;
-  readonly #memory: HeldMemory;
+  readonly #memory: MemoryAccount;
   readonly #names: TextColumn;
   readonly #columns = new Map<string, TextColumn>();
   /** The columns sorted by tag key. group() fills this in. */
@@ -76,7 +76,7 @@ export class TagTable {
   #count = 0;
 
   /** `capacity` is the maximum number of members. */
-  constructor(capacity: number, memory: HeldMemory) {
+  constructor(capacity: number, memory: MemoryAccount) {
     this.#capacity = capacity;
     this.#memory = memory;
     this.#names = new TextColumn(capacity, memory);
@@ -114,7 +114,7 @@ export class TagTable {
    * is in series key order if `isOrdered`, and otherwise in insertion order. No members may be
    * added afterwards.
    */
-  *group(dimensions: readonly string[], isOrdered: boolean): PausedWork<GroupedPlaces> {
+  *group(dimensions: readonly string[], isOrdered: boolean): PausableWork<GroupedIndexes> {
     yield* this.#names.rank();
     for (const column of this.#columns.values()) yield* column.rank();
     this.#sorted = [...this.#columns].toSorted(([a], [b]) => compareKeys(a, b));
@@ -130,12 +130,12 @@ export class TagTable {
     this.#memory.hold(this.#count * 4 * NUMBER_BYTES);
     const members = new Uint32Array(this.#count);
     for (let member = 0; member < members.length; member++) members[member] = member;
-    const places = yield* sortPlaces(members, compare);
+    const places = yield* stableSortIndexes(members, compare);
     const starts: number[] = [];
     for (let at = 0; at < places.length; at++) {
       const isNew = at === 0 || compareGroups(places[at - 1] ?? 0, places[at] ?? 0) !== 0;
       if (isNew) starts.push(at);
-      if (at % MEMBERS_UNPAUSED === 0) yield;
+      if (at % MEMBERS_PER_STEP === 0) yield;
     }
     return { places, starts: Uint32Array.from([...starts, places.length]) };
   }

@@ -5,12 +5,12 @@
 import type { Expression } from "../../ast.ts";
 import type { SelectContext } from "../../result.ts";
 import { anyExpression } from "../../walk.ts";
-import type { Input, SelectPlan } from "./plan.ts";
+import type { SelectInput, SelectPlan } from "./plan.ts";
 
 /** The prefix of the warning about a name that none of the query's measurements has. */
-export const unknownName = "there is no field or tag";
+export const unknownNameWarningPrefix = "there is no field or tag";
 
-export function warnOfPlan(plan: SelectPlan, context: SelectContext): void {
+export function emitPlanWarnings(plan: SelectPlan, context: SelectContext): void {
   const { compiled, inputs } = plan;
   for (const source of compiled.statement.sources) {
     if (source.kind !== "measurement" || source.regex !== undefined) continue;
@@ -28,7 +28,7 @@ export function warnOfPlan(plan: SelectPlan, context: SelectContext): void {
 const timeConditions =
   "time can only be compared by =, <, <=, >, >= or BETWEEN; use a statement for each span of time";
 
-function knows(input: Input, name: string): boolean {
+function knows(input: SelectInput, name: string): boolean {
   if (input.columns.fields.has(name) || input.columns.tags.has(name)) return true;
   // A column of a subquery has no type while there is no data for it.
   if (input.kind === "rows") return input.source.columnNames.includes(name);
@@ -46,12 +46,12 @@ function warnOfNames(plan: SelectPlan, context: SelectContext): void {
     });
   };
   for (const { expression } of plan.compiled.fields) visit(expression);
-  for (const name of unknown) context.warn(`${unknownName} ${name}`);
+  for (const name of unknown) context.warn(`${unknownNameWarningPrefix} ${name}`);
   unknown.clear();
   visit(plan.compiled.condition);
   for (const name of unknown) {
     const isTime = name.toLowerCase() === "time";
-    const quoted = `${unknownName} ${name}; text stands in single quotes: '${name}'`;
+    const quoted = `${unknownNameWarningPrefix} ${name}; text stands in single quotes: '${name}'`;
     context.warn(isTime ? timeConditions : quoted);
   }
 }

@@ -7,16 +7,16 @@ import type { Column } from "../../../models/series/columns/column.ts";
 import type { ColumnSummary } from "../../../models/series/columns/series-scan.ts";
 import type { Int } from "../../functions/int64.ts";
 import { addInt, subtractInt } from "../../functions/int64.ts";
-import { placesOf } from "../../functions/order-statistics.ts";
-import { sortPlaces } from "../../functions/paused-sort.ts";
+import { sequentialIndexes } from "../../functions/order-statistics.ts";
+import { stableSortIndexes } from "../../functions/paused-sort.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
 import { intOf } from "../../functions/point-function.ts";
-import type { HeldMemory } from "../../held-memory.ts";
+import type { MemoryAccount } from "../../held-memory.ts";
 import { unlimitedMemory } from "../../held-memory.ts";
-import type { SavedState } from "../../point-shards.ts";
-import type { PausedWork } from "../plan/pacer.ts";
+import type { AccumulatorState } from "../../point-shards.ts";
+import type { PausableWork } from "../plan/pacer.ts";
 import type { Points } from "../plan/points.ts";
-import { has, valueAt } from "../plan/points.ts";
+import { hasValueAt, valueAt } from "../plan/points.ts";
 import { QueryError } from "../compile/query-error.ts";
 
 export interface PointSpan {
@@ -29,7 +29,7 @@ export interface PointSpan {
 }
 
 /** A result value and, for selectors, the point that it came from. */
-export interface Cell {
+export interface AggregateResult {
   readonly value: FieldValue;
   readonly points?: Points;
   readonly row?: number;
@@ -46,16 +46,16 @@ export interface Accumulator {
    * Returns the results of a window in output order, usually one or none. Functions that process
    * all values of the window return pausable work instead.
    */
-  results(slot: number): readonly Cell[] | PausedWork<readonly Cell[]>;
+  results(slot: number): readonly AggregateResult[] | PausableWork<readonly AggregateResult[]>;
   /**
    * Appends the state of a window to `state`, for merge() on another accumulator of the same call.
    */
-  save?(slot: number, state: SavedState): void;
+  save?(slot: number, state: AccumulatorState): void;
   /** Merges the saved state that starts at index `at`, and returns the index after it. */
-  merge?(slot: number, state: Readonly<SavedState>, at: number): number;
+  merge?(slot: number, state: Readonly<AccumulatorState>, at: number): number;
 }
 
-const none: readonly Cell[] = [];
+const none: readonly AggregateResult[] = [];
 
 export class CountAccumulator implements Accumulator {
   readonly #counts: number[] = [];
@@ -73,16 +73,16 @@ export class CountAccumulator implements Accumulator {
     return true;
   }
 
-  results(slot: number): readonly Cell[] {
+  results(slot: number): readonly AggregateResult[] {
     const value = this.#counts[slot] ?? 0;
     return value === 0 ? none : [{ value }];
   }
 
-  save(slot: number, state: SavedState): void {
+  save(slot: number, state: AccumulatorState): void {
     state.push(this.#counts[slot] ?? 0);
   }
 
-  merge(slot: number, state: Readonly<SavedState>, at: number): number {
+  merge(slot: number, state: Readonly<AccumulatorState>, at: number): number {
     this.#counts[slot] = (this.#counts[slot] ?? 0) + Number(state[at]);
     return at + 1;
   }
@@ -133,17 +133,17 @@ export class SumAccumulator implements Accumulator {
     else this.#sums[slot] = Number(before) + Number(sum);
   }
 
-  results(slot: number): readonly Cell[] {
+  results(slot: number): readonly AggregateResult[] {
     const sum = this.#sums[slot];
     if (sum === undefined) return none;
     return [{ value: this.#isMean ? Number(sum) / (this.#counts[slot] ?? 1) : sum }];
   }
 
-  save(slot: number, state: SavedState): void {
+  save(slot: number, state: AccumulatorState): void {
     state.push(this.#counts[slot] ?? 0, this.#sums[slot] ?? 0);
   }
 
-  merge(slot: number, state: Readonly<SavedState>, at: number): number {
+  merge(slot: number, state: Readonly<AccumulatorState>, at: number): number {
     const count = Number(state[at]);
     if (count > 0) this.#add(slot, count, intOf(state[at + 1] ?? 0));
     return at + 2;
@@ -154,7 +154,7 @@ function sumFloats({ column, from, to }: PointSpan): number {
   const { values, present } = column;
   let sum = 0;
   if (!(values instanceof Float64Array)) {
-    for (let i = from; i < to; i++) if (has(column, i)) sum += Number(values[i]);
+    for (let i = from; i < to; i++) if (hasValueAt(column, i)) sum += Number(values[i]);
     return sum;
   }
   if (present === undefined) for (let i = from; i < to; i++) sum += values[i] ?? 0;
@@ -170,7 +170,7 @@ function sumInts(span: PointSpan): Int {
   }
   let exact: Int = 0;
   for (let i = from; i < to; i++) {
-    if (!has(column, i)) continue;
+    if (!hasValueAt(column, i)) continue;
     const value = valueAt(column, i);
     exact = addInt(exact, typeof value === "bigint" ? value : Number(value));
   }
@@ -178,7 +178,7 @@ function sumInts(span: PointSpan): Int {
 }
 
 /** Implements min(), max(), first() and last() by keeping the best point of each window. */
-export class BestAccumulator implements Accumulator {
+export class SelectorAccumulator implements Accumulator {
   readonly #values: FieldValue[] = [];
   readonly #points: Points[] = [];
   readonly #rows: number[] = [];
@@ -225,10 +225,10 @@ export class BestAccumulator implements Accumulator {
     const { column, from, to } = span;
     switch (this.#kind) {
       case "first":
-        for (let i = from; i < to; i++) if (has(column, i)) return i;
+        for (let i = from; i < to; i++) if (hasValueAt(column, i)) return i;
         return -1;
       case "last":
-        for (let i = to - 1; i >= from; i--) if (has(column, i)) return i;
+        for (let i = to - 1; i >= from; i--) if (hasValueAt(column, i)) return i;
         return -1;
       case "min":
         return column.values instanceof Float64Array
@@ -241,8 +241,8 @@ export class BestAccumulator implements Accumulator {
     }
   }
 
-  /** For equal values, the earlier point wins. For equal times, isBetterAtOneTime() decides. */
-  #isBetter(slot: number, before: FieldValue, found: Required<Cell>): boolean {
+  /** For equal values, the earlier point wins. For equal times, winsTimeTie() decides. */
+  #isBetter(slot: number, before: FieldValue, found: Required<AggregateResult>): boolean {
     const { value, points, row } = found;
     if (this.#kind === "min" && value !== before) return value < before;
     if (this.#kind === "max" && value !== before) return value > before;
@@ -252,13 +252,13 @@ export class BestAccumulator implements Accumulator {
       { points: this.#points[slot] ?? points, row: this.#rows[slot] ?? 0 },
     );
     if (this.#kind === "last") {
-      return order > 0 || (order === 0 && isBetterAtOneTime(value, before, "last"));
+      return order > 0 || (order === 0 && winsTimeTie(value, before, "last"));
     }
-    if (this.#kind === "first" && order === 0) return isBetterAtOneTime(value, before, "first");
+    if (this.#kind === "first" && order === 0) return winsTimeTie(value, before, "first");
     return order < 0;
   }
 
-  results(slot: number): readonly Cell[] {
+  results(slot: number): readonly AggregateResult[] {
     const value = this.#values[slot];
     if (value === undefined) return none;
     const points = this.#points[slot];
@@ -266,11 +266,11 @@ export class BestAccumulator implements Accumulator {
   }
 
   /** Saves only the value, so it must not be used if the point is needed. */
-  save(slot: number, state: SavedState): void {
+  save(slot: number, state: AccumulatorState): void {
     state.push(this.#values[slot]);
   }
 
-  merge(slot: number, state: Readonly<SavedState>, at: number): number {
+  merge(slot: number, state: Readonly<AccumulatorState>, at: number): number {
     const value = state[at];
     const before = this.#values[slot];
     if (value === undefined) return at + 1;
@@ -282,7 +282,7 @@ export class BestAccumulator implements Accumulator {
 }
 
 /** Breaks a time tie for first() and last(). The greater value wins, but first() prefers false. */
-export function isBetterAtOneTime(
+export function winsTimeTie(
   value: FieldValue,
   before: FieldValue,
   kind: "first" | "last",
@@ -330,7 +330,7 @@ function extremeRow(column: Column, { from, to }: Rows, sign: 1 | -1): number {
   let row = -1;
   let best: FieldValue = 0;
   for (let i = from; i < to; i++) {
-    if (!has(column, i)) continue;
+    if (!hasValueAt(column, i)) continue;
     const value = valueAt(column, i);
     if (row !== -1 && (sign === 1 ? value <= best : value >= best)) continue;
     best = value;
@@ -339,13 +339,13 @@ function extremeRow(column: Column, { from, to }: Rows, sign: 1 | -1): number {
   return row;
 }
 
-export interface PointPlace {
+export interface PointRef {
   readonly points: Points;
   readonly row: number;
 }
 
 /** Compares two points by time. */
-export function compareTimes(a: PointPlace, b: PointPlace): number {
+export function compareTimes(a: PointRef, b: PointRef): number {
   const hours = a.points.startHour - b.points.startHour;
   const offsets = (a.points.offsets[a.row] ?? 0) - (b.points.offsets[b.row] ?? 0);
   return hours * 3.6e12 + offsets;
@@ -353,8 +353,8 @@ export function compareTimes(a: PointPlace, b: PointPlace): number {
 
 /** Implements spread(), the maximum minus the minimum. */
 export class SpreadAccumulator implements Accumulator {
-  readonly #least = new BestAccumulator("min", false);
-  readonly #greatest = new BestAccumulator("max", false);
+  readonly #least = new SelectorAccumulator("min", false);
+  readonly #greatest = new SelectorAccumulator("max", false);
   readonly #isInteger: boolean;
 
   constructor(isInteger: boolean) {
@@ -375,7 +375,7 @@ export class SpreadAccumulator implements Accumulator {
     return this.#least.foldSummary(summary, slot) && this.#greatest.foldSummary(summary, slot);
   }
 
-  results(slot: number): readonly Cell[] {
+  results(slot: number): readonly AggregateResult[] {
     const least = this.#least.results(slot)[0]?.value;
     const greatest = this.#greatest.results(slot)[0]?.value;
     if (least === undefined || greatest === undefined) return none;
@@ -383,18 +383,18 @@ export class SpreadAccumulator implements Accumulator {
     return [{ value: Number(greatest) - Number(least) }];
   }
 
-  save(slot: number, state: SavedState): void {
+  save(slot: number, state: AccumulatorState): void {
     this.#least.save(slot, state);
     this.#greatest.save(slot, state);
   }
 
-  merge(slot: number, state: Readonly<SavedState>, at: number): number {
+  merge(slot: number, state: Readonly<AccumulatorState>, at: number): number {
     return this.#greatest.merge(slot, state, this.#least.merge(slot, state, at));
   }
 }
 
 /** The buffered values of a window and, if they are kept, the batch and row of each. */
-export interface Collected {
+export interface CollectedPoints {
   readonly values: readonly FieldValue[];
   readonly points: readonly Points[];
   readonly rows: readonly number[];
@@ -403,26 +403,28 @@ export interface Collected {
 /**
  * The input that a function needs: only values, also their points, or the points sorted by time.
  */
-export type Keeping = "values" | "points" | "points by time";
+export type CollectMode = "values" | "points" | "points by time";
 
-export type FinishCollected = (collected: Collected) => PausedWork<readonly Cell[]>;
+export type CollectedPointsReducer = (
+  collected: CollectedPoints,
+) => PausableWork<readonly AggregateResult[]>;
 
 /** Buffers all values of each window for functions such as median(). */
 export class CollectAccumulator implements Accumulator {
   readonly #windows: { values: FieldValue[]; points: Points[]; rows: number[] }[] = [];
-  readonly #finish: FinishCollected;
-  readonly #keeping: Keeping;
+  readonly #finish: CollectedPointsReducer;
+  readonly #keeping: CollectMode;
   #heldMax = 0;
   #held = 0;
-  #memory: HeldMemory = unlimitedMemory;
+  #memory: MemoryAccount = unlimitedMemory;
 
-  constructor(keeping: Keeping, finish: FinishCollected) {
+  constructor(keeping: CollectMode, finish: CollectedPointsReducer) {
     this.#keeping = keeping;
     this.#finish = finish;
   }
 
   /** Sets the memory account, and the maximum number of buffered values (0 means unlimited). */
-  holdAtMost(values: number, memory: HeldMemory): void {
+  holdAtMost(values: number, memory: MemoryAccount): void {
     this.#heldMax = values;
     this.#memory = memory;
   }
@@ -446,7 +448,7 @@ export class CollectAccumulator implements Accumulator {
     }
     this.#memory.hold((to - from) * this.#valueBytes);
     for (let i = from; i < to; i++) {
-      if (!has(column, i)) continue;
+      if (!hasValueAt(column, i)) continue;
       window.values.push(valueAt(column, i));
       if (this.#keeping === "values") continue;
       window.points.push(points);
@@ -458,7 +460,7 @@ export class CollectAccumulator implements Accumulator {
     return false;
   }
 
-  *results(slot: number): PausedWork<readonly Cell[]> {
+  *results(slot: number): PausableWork<readonly AggregateResult[]> {
     const window = this.#windows[slot];
     if (window === undefined || window.values.length === 0) return none;
     const isByTime = this.#keeping === "points by time";
@@ -469,13 +471,13 @@ export class CollectAccumulator implements Accumulator {
 /** The number of values processed between two pauses. */
 const STEP = 16_384;
 
-function* inOrder(collected: Collected): PausedWork<Collected> {
+function* inOrder(collected: CollectedPoints): PausableWork<CollectedPoints> {
   const { values, points, rows } = collected;
-  const compare = yield* timeComparison(collected);
+  const compare = yield* makeTimeComparator(collected);
   let isInOrder = true;
   for (let at = 1; at < values.length && isInOrder; at++) isInOrder = compare(at - 1, at) <= 0;
   if (isInOrder) return collected;
-  const order = yield* sortPlaces(placesOf(values), compare);
+  const order = yield* stableSortIndexes(sequentialIndexes(values), compare);
   const sorted = {
     values: new Array<FieldValue>(values.length),
     points: new Array<Points>(values.length),
@@ -491,10 +493,10 @@ function* inOrder(collected: Collected): PausedWork<Collected> {
 }
 
 /** Returns a comparator that orders indexes of collected points by time, like compareTimes(). */
-export function* timeComparison({
+export function* makeTimeComparator({
   points,
   rows,
-}: Collected): PausedWork<(a: number, b: number) => number> {
+}: CollectedPoints): PausableWork<(a: number, b: number) => number> {
   const hours = new Float64Array(points.length);
   const offsets = new Float64Array(points.length);
   for (const [place, of] of points.entries()) {

@@ -7,28 +7,28 @@
  * If a transformation needs the window before the first one, its leaf starts reading earlier.
  */
 import type { Call, Fill } from "../../ast.ts";
-import { factsOf, isTop } from "../../functions/function-facts.ts";
-import type { HeldMemory } from "../../held-memory.ts";
-import { Buckets } from "./buckets.ts";
+import { functionTraitsOf, isTopOrBottom } from "../../functions/function-facts.ts";
+import type { MemoryAccount } from "../../held-memory.ts";
+import { TimeBuckets } from "./buckets.ts";
 import type { CallSeries } from "./call-series.ts";
 import { emptySeries, fillValues, transformSeries } from "./call-series.ts";
-import type { Group } from "../plan/groups.ts";
-import { findEdge } from "./edge-point.ts";
-import type { Folding, WindowScan } from "./fold-points.ts";
+import type { ResultGroup } from "../plan/groups.ts";
+import { findFirstOrLastPoint } from "./edge-point.ts";
+import type { SlotAccumulator, WindowScan } from "./fold-points.ts";
 import { foldStreams } from "./fold-points.ts";
-import { makeAccumulator, whatIsSent } from "./make-accumulator.ts";
+import { makeAccumulator, partialResultKind } from "./make-accumulator.ts";
 import { makePointFunction } from "./make-point-function.ts";
 import { readValues } from "./merge-points.ts";
-import type { Pacer, PausedWork } from "../plan/pacer.ts";
+import type { Pacer, PausableWork } from "../plan/pacer.ts";
 import type { SelectPlan } from "../plan/plan.ts";
 import type { Points } from "../plan/points.ts";
 import type { FieldValue, PointFunction } from "../../functions/point-function.ts";
 import type { Value } from "../../result.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
-import { typeOf } from "../compile/types.ts";
-import { longestNs, windowOf } from "../compile/windows.ts";
+import { inferExpressionType } from "../compile/types.ts";
+import { maxWindowLengthNs, windowOf } from "../compile/windows.ts";
 import type { TimeInterval } from "../compile/windows.ts";
-import { isWholeType } from "../../column-type.ts";
+import { isIntegerType } from "../../column-type.ts";
 import { toUnsigned } from "../../functions/int64.ts";
 import { intOf } from "../../functions/point-function.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
@@ -40,7 +40,7 @@ export interface AggregateSettings {
   readonly hasStart: boolean;
   readonly bucketsMax: number;
   readonly heldMax: number;
-  readonly memory: HeldMemory;
+  readonly memory: MemoryAccount;
   readonly random: () => number;
   readonly slotOf: (call: Call) => number;
   readonly tagSlotsOf: (call: Call) => readonly number[] | undefined;
@@ -50,11 +50,11 @@ export interface AggregateSettings {
   readonly tieSlots: readonly number[];
   /** Aggregates a group on the shards. Returns undefined if this scan cannot be pushed down. */
   readonly foldOnShards?:
-    | ((group: Group, scan: WindowScan) => Promise<void> | undefined)
+    | ((group: ResultGroup, scan: WindowScan) => Promise<void> | undefined)
     | undefined;
 }
 
-interface WindowLeaf extends Folding {
+interface WindowLeaf extends SlotAccumulator {
   readonly kind: "windows";
   readonly call: Call;
   readonly scan: WindowScan;
@@ -98,7 +98,7 @@ export class Aggregation {
   }
 
   /** Returns the results for a group, in the order of the plan's calls. */
-  async compute(group: Group, pacer: Pacer): Promise<CallSeries[]> {
+  async compute(group: ResultGroup, pacer: Pacer): Promise<CallSeries[]> {
     this.reset();
     const { foldOnShards, tieSlots } = this.#settings;
     for (const scan of this.#scans) {
@@ -120,7 +120,7 @@ export class Aggregation {
   #makeNode(call: Call, bounds: TimeBounds): CallNode {
     const { plan, random, heldMax, memory, slotOf, tagSlotsOf } = this.#settings;
     if (this.#isEdge(call)) return { kind: "edge", call, slot: slotOf(call) };
-    const type = typeOf(call.args[0] ?? call, plan.typeOfReference);
+    const type = inferExpressionType(call.args[0] ?? call, plan.typeOfReference);
     // The mean of unsigned integers is summed as floats, because large values would soon overflow.
     const isInteger = type === "integer" || (type === "unsigned" && call.name !== "mean");
     const keepsPoints = this.#keepsPoints(call);
@@ -138,13 +138,14 @@ export class Aggregation {
     });
     if (accumulator !== undefined) {
       const slot = slotOf(call);
-      const sends = isShared ? whatIsSent(call, keepsPoints) : undefined;
+      const sends = isShared ? partialResultKind(call, keepsPoints) : undefined;
       const shared = sends && { call, slot, sends, isInteger, tagSlots };
       return this.#makeWindowLeaf(call, { slot, accumulator, shared }, bounds);
     }
     const inner = call.args[0];
     if (inner?.kind !== "call") return { kind: "points", call, slot: slotOf(call) };
-    const extended = factsOf(call).readsWindowBefore === true ? this.#extend(bounds) : bounds;
+    const extended =
+      functionTraitsOf(call).readsWindowBefore === true ? this.#extend(bounds) : bounds;
     return { kind: "transformation", call, input: this.#makeNode(inner, extended) };
   }
 
@@ -157,7 +158,7 @@ export class Aggregation {
 
   #keepsPoints(call: Call): boolean {
     const { plan, isSelector } = this.#settings;
-    if (isTop(call) || call.name === "sample") return true;
+    if (isTopOrBottom(call) || call.name === "sample") return true;
     return plan.compiled.hasPlainColumns || (isSelector && plan.compiled.interval === undefined);
   }
 
@@ -166,7 +167,7 @@ export class Aggregation {
     return call.name === "mode" || (call.name === "percentile" && this.#keepsPoints(call));
   }
 
-  #makeWindowLeaf(call: Call, folding: Folding, bounds: TimeBounds): WindowLeaf {
+  #makeWindowLeaf(call: Call, folding: SlotAccumulator, bounds: TimeBounds): WindowLeaf {
     const { plan, bucketsMax, hasStart, fill } = this.#settings;
     const { interval } = plan.compiled;
     const isByTime = this.#needsOrder(call);
@@ -176,9 +177,9 @@ export class Aggregation {
     });
     if (scan === undefined) {
       const stamp = hasStart ? bounds.from : 0n;
-      const countsEmpty = fill?.mode !== "none" && factsOf(call).returnsRows !== true;
+      const countsEmpty = fill?.mode !== "none" && functionTraitsOf(call).returnsRows !== true;
       const options = { interval, bounds, hasStart, stamp, bucketsMax, countsEmpty };
-      scan = { bounds, isByTime, buckets: new Buckets(options), leaves: [] };
+      scan = { bounds, isByTime, buckets: new TimeBuckets(options), leaves: [] };
       this.#scans.push(scan);
     }
     const grid = new Grid(interval, bounds, hasStart);
@@ -191,12 +192,12 @@ export class Aggregation {
   #extend(bounds: TimeBounds): TimeBounds {
     const { interval } = this.#settings.plan.compiled;
     if (interval === undefined) return bounds;
-    const length = longestNs(interval);
+    const length = maxWindowLengthNs(interval);
     if (!bounds.isAscending) return { ...bounds, to: bounds.to + length };
     return this.#settings.hasStart ? { ...bounds, from: bounds.from - length } : bounds;
   }
 
-  async #evaluate(node: CallNode, group: Group, pacer: Pacer): Promise<CallSeries> {
+  async #evaluate(node: CallNode, group: ResultGroup, pacer: Pacer): Promise<CallSeries> {
     switch (node.kind) {
       case "windows":
         return this.#finish(node, pacer);
@@ -208,7 +209,7 @@ export class Aggregation {
         const time = isSelector ? undefined : start;
         const isFirst = node.call.name === "first";
         const { slot } = node;
-        return findEdge(group, { slot, isFirst, bounds, tieSlots, pacer, time });
+        return findFirstOrLastPoint(group, { slot, isFirst, bounds, tieSlots, pacer, time });
       }
       case "transformation": {
         const input = await this.#evaluate(node.input, group, pacer);
@@ -218,7 +219,7 @@ export class Aggregation {
     }
   }
 
-  async #runOverPoints(node: PointLeaf, group: Group, pacer: Pacer): Promise<CallSeries> {
+  async #runOverPoints(node: PointLeaf, group: ResultGroup, pacer: Pacer): Promise<CallSeries> {
     const made = pointFunctionOf(node.call, this.#settings);
     const times: bigint[] = [];
     const values: Value[] = [];
@@ -245,15 +246,22 @@ export class Aggregation {
   /** Returns the nearest stored point before or after the time range, if the function needs it. */
   async #neighbourOf(
     { call, slot }: PointLeaf,
-    group: Group,
+    group: ResultGroup,
     { isLater, pacer }: { readonly isLater: boolean; readonly pacer: Pacer },
   ): Promise<CallSeries> {
     const { plan, bounds: inner, tieSlots } = this.#settings;
     const isStored = plan.inputs.every(({ kind }) => kind === "measurement");
     const [from, to] = isLater ? [inner.to + 1n, TIME_MAX] : [TIME_MIN, inner.from - 1n];
-    if (factsOf(call).spansGaps !== true || !isStored || from > to) return emptySeries;
+    if (functionTraitsOf(call).spansGaps !== true || !isStored || from > to) return emptySeries;
     const bounds = { ...inner, from, to };
-    return findEdge(group, { slot, isFirst: isLater, bounds, tieSlots, pacer, time: undefined });
+    return findFirstOrLastPoint(group, {
+      slot,
+      isFirst: isLater,
+      bounds,
+      tieSlots,
+      pacer,
+      time: undefined,
+    });
   }
 
   async #finish(leaf: WindowLeaf, pacer: Pacer): Promise<CallSeries> {
@@ -261,12 +269,12 @@ export class Aggregation {
     const { interval } = plan.compiled;
     const { accumulator, call, scan } = leaf;
     const ownTimes =
-      isTop(call) || call.name === "sample" || (isSelector && interval === undefined);
+      isTopOrBottom(call) || call.name === "sample" || (isSelector && interval === undefined);
     const times: bigint[] = [];
     const values: Value[] = [];
     const points: (Points | undefined)[] = [];
     const rows: number[] = [];
-    const type = typeOf(call, plan.typeOfReference);
+    const type = inferExpressionType(call, plan.typeOfReference);
     const inOrder = scan.buckets.order();
     const slots = scan.bounds.isAscending ? inOrder : inOrder.toReversed();
     /** Count the windows that have exactly one result. */
@@ -287,7 +295,7 @@ export class Aggregation {
     }
     const series = { times, values, points, rows };
     const hasFill = interval !== undefined && fill?.mode !== "none";
-    const isFilled = hasFill && factsOf(call).returnsRows !== true;
+    const isFilled = hasFill && functionTraitsOf(call).returnsRows !== true;
     if (!isFilled || times.length === 0) return times.length === 0 ? emptySeries : series;
     const hasAllWindows = scan.buckets.isDense && !ownTimes && singles === slots.length;
     if (hasAllWindows || leaf.grid.isFull(series)) return series;
@@ -300,10 +308,10 @@ export class Aggregation {
 export function pointFunctionOf(call: Call, settings: AggregateSettings): PointFunction {
   const { plan, bounds, bucketsMax } = settings;
   const { interval, range } = plan.compiled;
-  const type = call.args[0] && typeOf(call.args[0], plan.typeOfReference);
+  const type = call.args[0] && inferExpressionType(call.args[0], plan.typeOfReference);
   return makePointFunction(call, {
     isAscending: bounds.isAscending,
-    isInteger: isWholeType(type),
+    isInteger: isIntegerType(type),
     isUnsigned: type === "unsigned",
     interval,
     from: range.from,
@@ -335,7 +343,7 @@ class Grid {
   }
 
   /** Returns the series with a null inserted for every window that has no value. */
-  *spread(series: CallSeries): PausedWork<CallSeries & { values: Value[] }> {
+  *spread(series: CallSeries): PausableWork<CallSeries & { values: Value[] }> {
     const times = yield* this.#starts(series.times);
     const values: Value[] = [];
     const points: (Points | undefined)[] = [];
@@ -352,7 +360,7 @@ class Grid {
     return { times, values, points, rows };
   }
 
-  *#starts(found: readonly bigint[]): PausedWork<bigint[]> {
+  *#starts(found: readonly bigint[]): PausableWork<bigint[]> {
     if (this.#known !== undefined) return this.#known;
     const { from, to, isAscending } = this.#bounds;
     const first = isAscending ? found[0] : found.at(-1);
@@ -362,7 +370,7 @@ class Grid {
     return starts;
   }
 
-  *#windowsFrom(from: bigint, to: bigint): PausedWork<bigint[]> {
+  *#windowsFrom(from: bigint, to: bigint): PausableWork<bigint[]> {
     const interval = this.#interval;
     const starts: bigint[] = [];
     if (interval === undefined) return starts;

@@ -7,16 +7,16 @@
  * window.
  */
 import { floorDivide } from "../../../base/bigints.ts";
-import { HOUR_NS_BIG, timeAt } from "../../../models/series/catalog/series-time.ts";
+import { HOUR_NS_BIG, timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import type { TimeInterval } from "../compile/windows.ts";
-import { isUniform, windowCount, windowOf } from "../compile/windows.ts";
+import { hasUniformWindows, windowCount, windowOf } from "../compile/windows.ts";
 
 /** The maximum number of windows for dense numbering. */
 const DENSE_MAX = 100_000;
 
-export interface BucketOptions {
+export interface TimeBucketOptions {
   /** The GROUP BY interval, or undefined for a single window over the whole range. */
   readonly interval: TimeInterval | undefined;
   readonly bounds: TimeBounds;
@@ -30,10 +30,10 @@ export interface BucketOptions {
   readonly countsEmpty: boolean;
 }
 
-export class Buckets {
+export class TimeBuckets {
   /** The end of the window that locate() last found, as an offset from the hour passed to it. */
   endOffset = Infinity;
-  readonly options: BucketOptions;
+  readonly options: TimeBucketOptions;
   readonly #uniform: UniformGrid | undefined;
   readonly #denseCount: number;
   readonly #origin: bigint;
@@ -41,7 +41,7 @@ export class Buckets {
   readonly #slots = new Map<bigint | number, number>();
   readonly #starts: bigint[] = [];
 
-  constructor(options: BucketOptions) {
+  constructor(options: TimeBucketOptions) {
     this.options = options;
     const { interval, bounds, hasStart } = options;
     if (interval === undefined) {
@@ -51,7 +51,7 @@ export class Buckets {
     }
     const count = hasStart ? windowCount(interval, bounds.from, bounds.to) : Infinity;
     if (hasStart && options.countsEmpty) this.#checkCount(count);
-    const uniform = isUniform(interval) && interval.ns < 2n ** 50n;
+    const uniform = hasUniformWindows(interval) && interval.ns < 2n ** 50n;
     this.#origin = hasStart ? windowOf(interval, bounds.from).start : 0n;
     this.#denseCount = uniform && count <= DENSE_MAX ? count : 0;
     this.#uniform = uniform ? new UniformGrid(interval, this.#origin) : undefined;
@@ -76,7 +76,7 @@ export class Buckets {
     this.endOffset = grid.endOffset;
     if (this.#denseCount > 0) return place;
     const known = this.#slots.get(place);
-    return known ?? this.#add(place, timeAt(startHour, offset));
+    return known ?? this.#add(place, timeAtOffset(startHour, offset));
   }
 
   /** Returns the number of the window that begins at `start`. */
@@ -88,7 +88,7 @@ export class Buckets {
   #locateSlowly(startHour: number, offset: number): number {
     const { interval } = this.options;
     if (interval === undefined) return 0;
-    const time = timeAt(startHour, offset);
+    const time = timeAtOffset(startHour, offset);
     const { start, end } = windowOf(interval, time);
     this.endOffset = Number(end - BigInt(startHour) * HOUR_NS_BIG);
     return this.#slots.get(start) ?? this.#add(start, time);

@@ -4,13 +4,13 @@
  */
 import type { Fill } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { fitInto, toInt, truncateToInt } from "../../functions/int64.ts";
+import { toIntegerInRange, toInt, truncateToInt } from "../../functions/int64.ts";
 import type { FieldValue, PointFunction } from "../../functions/point-function.ts";
 import type { Value } from "../../result.ts";
 import { isNumber } from "../plan/evaluate.ts";
-import type { PausedWork } from "../plan/pacer.ts";
+import type { PausableWork } from "../plan/pacer.ts";
 import type { Points } from "../plan/points.ts";
-import { isWholeType } from "../../column-type.ts";
+import { isIntegerType } from "../../column-type.ts";
 
 export interface CallSeries {
   readonly times: readonly bigint[];
@@ -26,7 +26,10 @@ export const emptySeries: CallSeries = { times: [], values: [], points: [], rows
 const STEP = 8192;
 
 /** Applies a point function to a series, skipping empty windows. */
-export function* transformSeries(series: CallSeries, made: PointFunction): PausedWork<CallSeries> {
+export function* transformSeries(
+  series: CallSeries,
+  made: PointFunction,
+): PausableWork<CallSeries> {
   const times: bigint[] = [];
   const values: Value[] = [];
   const emit = (time: bigint, value: FieldValue): void => {
@@ -52,15 +55,15 @@ export function missingValue(fill: Fill | undefined, type: ColumnType): Value {
 /**
  * Returns the fill(number) value of a plain column, which is numeric whatever the column's type.
  */
-export function plainFill(value: number | bigint, type: ColumnType): Value {
-  return isWholeType(type) ? fillNumber(value, type) : Number(value);
+export function plainColumnFillValue(value: number | bigint, type: ColumnType): Value {
+  return isIntegerType(type) ? fillNumber(value, type) : Number(value);
 }
 
 /** Converts the argument of fill(number) to a column's type. */
 function fillNumber(value: number | bigint, type: ColumnType): Value {
   if (type === "float") return Number(value);
   if (type === "integer") return typeof value === "bigint" ? toInt(value) : truncateToInt(value);
-  if (type === "unsigned") return fitInto(value, type) ?? null;
+  if (type === "unsigned") return toIntegerInRange(value, type) ?? null;
   // For strings and booleans, InfluxDB fills with the type's zero value.
   if (type === "string") return "";
   return type === "boolean" ? false : null;
@@ -98,14 +101,14 @@ export function fillConstant({ fill, isCount, type }: FillOptions): Value {
 /**
  * Interpolates for FILL(linear) at `at` windows after `from`, where `to` is `steps` windows away.
  */
-export function valueBetween(
+export function interpolateValue(
   from: Value,
   to: Value,
   { at, steps, type }: { readonly at: number; readonly steps: number; readonly type: ColumnType },
 ): Value {
   if (!isNumber(from) || !isNumber(to)) return null;
   const filled = ((Number(to) - Number(from)) / steps) * at + Number(from);
-  return isWholeType(type) ? fillNumber(filled, type) : filled;
+  return isIntegerType(type) ? fillNumber(filled, type) : filled;
 }
 
 function fillLinear(values: Value[], type: ColumnType): void {
@@ -114,7 +117,7 @@ function fillLinear(values: Value[], type: ColumnType): void {
     if (value === null) continue;
     const from = before === -1 ? null : (values[before] ?? null);
     for (let at = before + 1; at < i; at++) {
-      values[at] = valueBetween(from, value, { at: at - before, steps: i - before, type });
+      values[at] = interpolateValue(from, value, { at: at - before, steps: i - before, type });
     }
     before = i;
   }

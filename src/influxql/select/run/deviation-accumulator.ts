@@ -3,9 +3,9 @@
  * mean and the sum of squared deviations (Chan, Golub and LeVeque, 1979). InfluxDB 1.x makes two
  * passes over all values instead, so the last digits may differ.
  */
-import type { SavedState } from "../../point-shards.ts";
-import { has, valueAt } from "../plan/points.ts";
-import type { Accumulator, Cell, PointSpan } from "./accumulators.ts";
+import type { AccumulatorState } from "../../point-shards.ts";
+import { hasValueAt, valueAt } from "../plan/points.ts";
+import type { Accumulator, AggregateResult, PointSpan } from "./accumulators.ts";
 
 type Moments = readonly [count: number, mean: number, squares: number];
 
@@ -21,10 +21,10 @@ export class DeviationAccumulator implements Accumulator {
   fold({ column, from, to, slot }: PointSpan): void {
     let [count, mean, squares] = nothing;
     for (let i = from; i < to; i++) {
-      if (has(column, i)) mean += (Number(valueAt(column, i)) - mean) / ++count;
+      if (hasValueAt(column, i)) mean += (Number(valueAt(column, i)) - mean) / ++count;
     }
     for (let i = from; i < to; i++) {
-      if (has(column, i)) squares += (Number(valueAt(column, i)) - mean) ** 2;
+      if (hasValueAt(column, i)) squares += (Number(valueAt(column, i)) - mean) ** 2;
     }
     this.#add(slot, [count, mean, squares]);
   }
@@ -33,16 +33,16 @@ export class DeviationAccumulator implements Accumulator {
     return false;
   }
 
-  results(slot: number): readonly Cell[] {
+  results(slot: number): readonly AggregateResult[] {
     const [count, , squares] = this.#windows[slot] ?? nothing;
     return count === 0 ? [] : [{ value: count < 2 ? NaN : Math.sqrt(squares / (count - 1)) }];
   }
 
-  save(slot: number, state: SavedState): void {
+  save(slot: number, state: AccumulatorState): void {
     state.push(...(this.#windows[slot] ?? nothing));
   }
 
-  merge(slot: number, state: Readonly<SavedState>, at: number): number {
+  merge(slot: number, state: Readonly<AccumulatorState>, at: number): number {
     this.#add(slot, [Number(state[at]), Number(state[at + 1]), Number(state[at + 2])]);
     return at + 3;
   }

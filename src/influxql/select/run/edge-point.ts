@@ -3,16 +3,16 @@
  * compares only the first two that it reads, as InfluxDB 1.x does.
  */
 import type { FieldValue } from "../../functions/point-function.ts";
-import type { PointPlace } from "./accumulators.ts";
-import { compareTimes, isBetterAtOneTime } from "./accumulators.ts";
+import type { PointRef } from "./accumulators.ts";
+import { compareTimes, winsTimeTie } from "./accumulators.ts";
 import type { CallSeries } from "./call-series.ts";
 import { emptySeries } from "./call-series.ts";
-import type { Group } from "../plan/groups.ts";
+import type { ResultGroup } from "../plan/groups.ts";
 import { reversedList } from "../plan/list.ts";
 import type { MergeOptions, RowBlock } from "./merge-points.ts";
 import { mergePoints } from "./merge-points.ts";
 
-export interface EdgeOptions extends Omit<MergeOptions, "driving" | "rowsWanted"> {
+export interface FirstOrLastPointOptions extends Omit<MergeOptions, "driving" | "rowsWanted"> {
   readonly slot: number;
   readonly isFirst: boolean;
   /** The timestamp of the result, or undefined to use the point's time. */
@@ -21,7 +21,10 @@ export interface EdgeOptions extends Omit<MergeOptions, "driving" | "rowsWanted"
 
 const COMPARED = 2;
 
-export async function findEdge(group: Group, options: EdgeOptions): Promise<CallSeries> {
+export async function findFirstOrLastPoint(
+  group: ResultGroup,
+  options: FirstOrLastPointOptions,
+): Promise<CallSeries> {
   const { slot, isFirst, bounds, time } = options;
   const streams = isFirst === bounds.isAscending ? group.streams : reversedList(group.streams);
   const read = mergePoints(streams, {
@@ -47,15 +50,15 @@ function bestOf(
   { points, rows }: RowBlock,
   slot: number,
   kind: "first" | "last",
-): PointPlace | undefined {
+): PointRef | undefined {
   const places = points.map((each, i) => ({ points: each, row: rows[i] ?? 0 }));
   const [first, second] = places;
   if (first === undefined || second === undefined || compareTimes(first, second) !== 0) {
     return first;
   }
-  return isBetterAtOneTime(valueOf(second, slot), valueOf(first, slot), kind) ? second : first;
+  return winsTimeTie(valueOf(second, slot), valueOf(first, slot), kind) ? second : first;
 }
 
-function valueOf({ points, row }: PointPlace, slot: number): FieldValue {
+function valueOf({ points, row }: PointRef, slot: number): FieldValue {
   return points.value(slot, row) ?? 0;
 }

@@ -3,17 +3,28 @@ import type { ColumnType } from "../../column-type.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
 import { windowOf, windowsBetween } from "../compile/windows.ts";
 import type { TimeWindow } from "../compile/windows.ts";
-import { valueBetween } from "./call-series.ts";
-import { borderAfter, borderBefore, spanOfBoth, valuesAfter, valuesBefore } from "./timeline.ts";
+import { interpolateValue } from "./call-series.ts";
+import {
+  clampedWindowEnd,
+  clampedWindowStart,
+  enclosingSpan,
+  valuesAfter,
+  valuesBefore,
+} from "./timeline.ts";
 import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
 
 /** The number of windows that are filled between two checks for a pause. */
 const STEP = 1024;
 
 /**
- * Fills every empty window with a constant, even while the series is inactive (see whileAlive()).
+ * Fills every empty window with a constant, even while the series is inactive (see
+ * restrictToActiveWindows()).
  */
-export function filledWith(input: Timeline, value: FieldValue, scope: TimelineScope): Timeline {
+export function filledWithConstant(
+  input: Timeline,
+  value: FieldValue,
+  scope: TimelineScope,
+): Timeline {
   return {
     read: async (span, take) => {
       const values = await valuesIn(input, span);
@@ -45,7 +56,7 @@ export function filledLinearly(input: Timeline, type: ColumnType, scope: Timelin
     if (after.time - before.time > gapNs) return undefined;
     const at = windowsBetween(interval, before.time, time);
     const steps = windowsBetween(interval, before.time, after.time);
-    const value = valueBetween(before.value, after.value, { at, steps, type });
+    const value = interpolateValue(before.value, after.value, { at, steps, type });
     return value === null ? undefined : { value };
   };
   return {
@@ -53,7 +64,7 @@ export function filledLinearly(input: Timeline, type: ColumnType, scope: Timelin
       const values = await withBefore(input, span, scope);
       const last = values.at(-1);
       if (last === undefined) return;
-      if (borderAfter(last.time, scope) < span.end) {
+      if (clampedWindowEnd(last.time, scope) < span.end) {
         values.push(...(await valuesAfter(input, { edge: span.end, count: 1 }, scope)));
       }
       await fillSpan(span, { values, fill, take }, scope);
@@ -62,13 +73,17 @@ export function filledLinearly(input: Timeline, type: ColumnType, scope: Timelin
     reach: async (span) => {
       const { start, end } = await upToNext(input, await input.reach(span), scope);
       const [before] = await valuesBefore(input, { edge: start, count: 1 }, scope);
-      return { start: before === undefined ? start : borderAfter(before.time, scope), end };
+      return { start: before === undefined ? start : clampedWindowEnd(before.time, scope), end };
     },
   };
 }
 
 /** Restricts `line` to the windows that are at most one maximum gap after a value of `signs`. */
-export function whileAlive(line: Timeline, signs: Timeline, scope: TimelineScope): Timeline {
+export function restrictToActiveWindows(
+  line: Timeline,
+  signs: Timeline,
+  scope: TimelineScope,
+): Timeline {
   const alive = filledWithPrevious(signs, scope);
   return {
     read: async (span, take) => {
@@ -79,7 +94,7 @@ export function whileAlive(line: Timeline, signs: Timeline, scope: TimelineScope
       });
     },
     mayHave: (span) => alive.mayHave(span),
-    reach: async (span) => spanOfBoth(await line.reach(span), await alive.reach(span)),
+    reach: async (span) => enclosingSpan(await line.reach(span), await alive.reach(span)),
   };
 }
 
@@ -135,7 +150,10 @@ async function mayHaveSinceGap(
   scope: TimelineScope,
 ): Promise<boolean> {
   if (await input.mayHave(span)) return true;
-  return input.mayHave({ start: borderBefore(span.start - scope.gapNs, scope), end: span.start });
+  return input.mayHave({
+    start: clampedWindowStart(span.start - scope.gapNs, scope),
+    end: span.start,
+  });
 }
 
 /** Extends a span over the empty windows that follow it. */
@@ -145,6 +163,6 @@ async function upToNext(
   scope: TimelineScope,
 ): Promise<TimeWindow> {
   const [next] = await valuesAfter(input, { edge: end, count: 1 }, scope);
-  if (next !== undefined) return { start, end: borderBefore(next.time, scope) };
-  return { start, end: borderAfter(end + scope.gapNs, scope) };
+  if (next !== undefined) return { start, end: clampedWindowStart(next.time, scope) };
+  return { start, end: clampedWindowEnd(end + scope.gapNs, scope) };
 }

@@ -3,10 +3,10 @@
  * read one at a time, unless the result depends on the order of tied points. They are then merged
  * in the order of InfluxDB 1.x.
  */
-import type { SharedCall } from "../../point-shards.ts";
+import type { PushedDownCall } from "../../point-shards.ts";
 import type { Accumulator } from "./accumulators.ts";
-import type { Buckets } from "./buckets.ts";
-import type { Stream } from "../plan/groups.ts";
+import type { TimeBuckets } from "./buckets.ts";
+import type { PointStream } from "../plan/groups.ts";
 import type { List } from "../plan/list.ts";
 import { readPoints } from "./merge-points.ts";
 import type { Pacer } from "../plan/pacer.ts";
@@ -14,11 +14,11 @@ import type { Points } from "../plan/points.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 
 /** An accumulator together with the slot from which it reads values. */
-export interface Folding {
+export interface SlotAccumulator {
   readonly slot: number;
   readonly accumulator: Accumulator;
   /** The description of the call for shards, or undefined if it is not pushed down. */
-  readonly shared?: SharedCall | undefined;
+  readonly shared?: PushedDownCall | undefined;
 }
 
 /** A scan that feeds all per-window functions with the same time bounds. */
@@ -26,8 +26,8 @@ export interface WindowScan {
   readonly bounds: TimeBounds;
   /** Whether the streams are merged by time, rather than read one after another. */
   readonly isByTime: boolean;
-  readonly buckets: Buckets;
-  readonly leaves: Folding[];
+  readonly buckets: TimeBuckets;
+  readonly leaves: SlotAccumulator[];
 }
 
 interface FoldOptions {
@@ -36,7 +36,7 @@ interface FoldOptions {
 }
 
 export async function foldStreams(
-  streams: List<Stream>,
+  streams: List<PointStream>,
   scan: WindowScan,
   options: FoldOptions,
 ): Promise<void> {
@@ -101,7 +101,7 @@ function endOfRun(offsets: Float64Array, from: number, end: number): number {
 }
 
 /** Aggregates a batch that lies within one window, using its summary where possible. */
-function foldWhole(points: Points, slot: number, leaves: readonly Folding[]): void {
+function foldWhole(points: Points, slot: number, leaves: readonly SlotAccumulator[]): void {
   for (const leaf of leaves) {
     const summary = points.summary(leaf.slot);
     if (summary === "absent") continue;
@@ -113,7 +113,7 @@ function foldWhole(points: Points, slot: number, leaves: readonly Folding[]): vo
 }
 
 async function foldByTime(
-  streams: List<Stream>,
+  streams: List<PointStream>,
   { bounds, buckets, leaves }: WindowScan,
   { pacer, tieSlots }: FoldOptions,
 ): Promise<void> {

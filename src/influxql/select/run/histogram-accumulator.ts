@@ -4,10 +4,10 @@
  * rows are in the same order.
  */
 import type { BinOptions } from "../../functions/histogram.ts";
-import { binStart } from "../../functions/histogram.ts";
-import type { SavedState } from "../../point-shards.ts";
-import type { Accumulator, Cell, PointSpan } from "./accumulators.ts";
-import { has, valueAt } from "../plan/points.ts";
+import { histogramBinStart } from "../../functions/histogram.ts";
+import type { AccumulatorState } from "../../point-shards.ts";
+import type { Accumulator, AggregateResult, PointSpan } from "./accumulators.ts";
+import { hasValueAt, valueAt } from "../plan/points.ts";
 import { QueryError } from "../compile/query-error.ts";
 
 export interface HistogramOptions extends BinOptions {
@@ -36,20 +36,20 @@ export class HistogramAccumulator implements Accumulator {
     const counts = (this.#windows[slot] ??= new Map<number, number>());
     const before = counts.size;
     for (let i = from; i < to; i++) {
-      if (!has(column, i)) continue;
-      const start = binStart(Number(valueAt(column, i)), this.#options);
+      if (!hasValueAt(column, i)) continue;
+      const start = histogramBinStart(Number(valueAt(column, i)), this.#options);
       if (start !== undefined) counts.set(start, (counts.get(start) ?? 0) + 1);
     }
     this.#hold(counts.size - before);
   }
 
-  save(slot: number, state: SavedState): void {
+  save(slot: number, state: AccumulatorState): void {
     const counts = this.#windows[slot] ?? new Map<number, number>();
     state.push(counts.size);
     for (const bin of counts) state.push(...bin);
   }
 
-  merge(slot: number, state: Readonly<SavedState>, at: number): number {
+  merge(slot: number, state: Readonly<AccumulatorState>, at: number): number {
     const counts = (this.#windows[slot] ??= new Map<number, number>());
     const before = counts.size;
     const end = at + 1 + 2 * Number(state[at]);
@@ -72,7 +72,7 @@ export class HistogramAccumulator implements Accumulator {
     return false;
   }
 
-  results(slot: number): readonly Cell[] {
+  results(slot: number): readonly AggregateResult[] {
     const bins = [...(this.#windows[slot] ?? [])].toSorted(([a], [b]) => a - b);
     const { givesStarts } = this.#options;
     return bins.map(([start, count]) => ({ value: givesStarts ? start : count }));

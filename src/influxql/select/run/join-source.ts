@@ -4,16 +4,16 @@
 import { compareKeys } from "../../../base/key.ts";
 import type { JoinType } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
-import { sortPlaces } from "../../functions/paused-sort.ts";
-import type { HeldMemory } from "../../held-memory.ts";
+import { stableSortIndexes } from "../../functions/paused-sort.ts";
+import type { MemoryAccount } from "../../held-memory.ts";
 import type { Tags } from "../../select-data.ts";
 import type { SourceColumns } from "../plan/expand.ts";
-import type { Group } from "../plan/groups.ts";
+import type { ResultGroup } from "../plan/groups.ts";
 import type { JoinSide } from "./join-rows.ts";
 import { joinRows } from "./join-rows.ts";
 import type { List } from "../plan/list.ts";
-import { MadeList, mapList } from "../plan/list.ts";
-import type { PausedWork } from "../plan/pacer.ts";
+import { LazyList, mapList } from "../plan/list.ts";
+import type { PausableWork } from "../plan/pacer.ts";
 import type { Row } from "../plan/row-reader.ts";
 import { RowReader, timeOfRow } from "../plan/row-reader.ts";
 import type { RowGroup, RowSource } from "../plan/row-source.ts";
@@ -21,7 +21,7 @@ import type { SelectRun } from "./run-select.ts";
 import { rowBatches } from "./subquery-source.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 
-export interface Side {
+export interface JoinInput {
   /**
    * The prefix of the side's columns (alias.column), or "" if their names are already qualified.
    */
@@ -35,29 +35,29 @@ export interface JoinSourceOptions {
   readonly type: JoinType;
   readonly toleranceNs: bigint | undefined;
   readonly dimensions: readonly string[];
-  readonly memory: HeldMemory;
+  readonly memory: MemoryAccount;
 }
 
 /** The number of rows that are collected into one batch. */
 const ROWS_PER_BATCH = 1024;
 /** The number of groups matched between two pauses, and the estimated memory per group. */
-const GROUPS_UNPAUSED = 256;
+const GROUPS_PER_STEP = 256;
 const MATCH_BYTES = 200;
 
 /** The groups, one per side, that have the same tags. */
 interface MatchedGroup {
   readonly tags: Tags;
-  readonly groups: (Group | undefined)[];
+  readonly groups: (ResultGroup | undefined)[];
 }
 
 export class JoinSource implements RowSource {
   readonly columns: SourceColumns;
   readonly columnNames: readonly string[];
   readonly #types: readonly ColumnType[];
-  readonly #sides: readonly Side[];
+  readonly #sides: readonly JoinInput[];
   readonly #options: JoinSourceOptions;
 
-  constructor(sides: readonly Side[], options: JoinSourceOptions) {
+  constructor(sides: readonly JoinInput[], options: JoinSourceOptions) {
     const names = sides.flatMap(({ alias, run }) =>
       run.plan.columns.slice(1).map((column) => (alias === "" ? column : `${alias}.${column}`)),
     );
@@ -72,10 +72,10 @@ export class JoinSource implements RowSource {
     this.#options = options;
   }
 
-  *planGroups(): PausedWork<List<RowGroup>> {
+  *planGroups(): PausableWork<List<RowGroup>> {
     const { type, memory } = this.#options;
     const isFirstOnly = type === "left" || type === "asof";
-    const isWanted = (places: Places): boolean => {
+    const isWanted = (places: GroupIndexes): boolean => {
       const needed = isFirstOnly ? places.slice(0, 1) : places;
       return type === "full" || needed.every((place) => place !== undefined);
     };
@@ -113,10 +113,10 @@ export class MergeSource implements RowSource {
   readonly columns: SourceColumns;
   readonly columnNames: readonly string[];
   readonly #types: readonly ColumnType[];
-  readonly #sides: readonly Side[];
-  readonly #memory: HeldMemory;
+  readonly #sides: readonly JoinInput[];
+  readonly #memory: MemoryAccount;
 
-  constructor(sides: readonly Side[], dimensions: readonly string[], memory: HeldMemory) {
+  constructor(sides: readonly JoinInput[], dimensions: readonly string[], memory: MemoryAccount) {
     const fields = new Map<string, ColumnType>([[originColumn, "string"]]);
     for (const { run } of sides) {
       for (const [i, name] of run.plan.columns.slice(1).entries()) {
@@ -130,7 +130,7 @@ export class MergeSource implements RowSource {
     this.#memory = memory;
   }
 
-  *planGroups(): PausedWork<List<RowGroup>> {
+  *planGroups(): PausableWork<List<RowGroup>> {
     return mapList(yield* matchGroups(this.#sides, () => true, this.#memory), (matched) => ({
       name: mergedName,
       tags: matched.tags,
@@ -179,16 +179,16 @@ async function* noRows(): AsyncGenerator<readonly Row[]> {
 }
 
 /** The index of the matching group in each side's result, or undefined where a side has none. */
-type Places = readonly (number | undefined)[];
+type GroupIndexes = readonly (number | undefined)[];
 
 /** Matches the groups with equal tags across sides. Tags are unique within each side. */
 function* matchGroups(
-  sides: readonly Side[],
-  isWanted: (places: Places) => boolean,
-  memory: HeldMemory,
-): PausedWork<List<MatchedGroup>> {
+  sides: readonly JoinInput[],
+  isWanted: (places: GroupIndexes) => boolean,
+  memory: MemoryAccount,
+): PausableWork<List<MatchedGroup>> {
   const matched = new Map<string, (number | undefined)[]>();
-  const lists: List<Group>[] = [];
+  const lists: List<ResultGroup>[] = [];
   for (const [side, { run }] of sides.entries()) {
     const groups = yield* run.planGroups();
     lists.push(groups);
@@ -199,16 +199,16 @@ function* matchGroups(
       let places = matched.get(key);
       if (places === undefined) matched.set(key, (places = sides.map(() => undefined)));
       places[side] = place++;
-      if (place % GROUPS_UNPAUSED === 0) yield;
+      if (place % GROUPS_PER_STEP === 0) yield;
     }
   }
   const entries = [...matched].filter(([, places]) => isWanted(places));
   const keyOf = (at: number): string => entries[at]?.[0] ?? "";
-  const order = yield* sortPlaces(
+  const order = yield* stableSortIndexes(
     Uint32Array.from(entries, (_entry, at) => at),
     (a, b) => compareKeys(keyOf(a), keyOf(b)),
   );
-  return new MadeList(order.length, (at) => {
+  return new LazyList(order.length, (at) => {
     const places = entries[order[at] ?? 0]?.[1] ?? [];
     const groups = places.map((place, side) => {
       return place === undefined ? undefined : lists[side]?.at(place);

@@ -1,31 +1,31 @@
 /** Creates the accumulator for each aggregate and selector function. */
 import type { Call } from "../../ast.ts";
-import { binColumn } from "../../functions/histogram.ts";
+import { histogramBinColumn } from "../../functions/histogram.ts";
 import {
   compareValues,
-  distinctPlaces,
+  distinctIndexes,
   median,
   mode,
-  percentilePlace,
-  placesOf,
+  percentileIndex,
+  sequentialIndexes,
   standardDeviation,
 } from "../../functions/order-statistics.ts";
-import { sortPlaces } from "../../functions/paused-sort.ts";
+import { stableSortIndexes } from "../../functions/paused-sort.ts";
 import type { FieldValue } from "../../functions/point-function.ts";
-import type { Accumulator, Cell, Collected, Keeping } from "./accumulators.ts";
+import type { Accumulator, AggregateResult, CollectedPoints, CollectMode } from "./accumulators.ts";
 import {
-  BestAccumulator,
+  SelectorAccumulator,
   CollectAccumulator,
   compareTimes,
   CountAccumulator,
   SpreadAccumulator,
   SumAccumulator,
-  timeComparison,
+  makeTimeComparator,
 } from "./accumulators.ts";
-import type { HeldMemory } from "../../held-memory.ts";
-import type { SharedCall } from "../../point-shards.ts";
+import type { MemoryAccount } from "../../held-memory.ts";
+import type { PushedDownCall } from "../../point-shards.ts";
 import { HistogramAccumulator } from "./histogram-accumulator.ts";
-import type { PausedWork } from "../plan/pacer.ts";
+import type { PausableWork } from "../plan/pacer.ts";
 import { DeviationAccumulator } from "./deviation-accumulator.ts";
 
 export interface AccumulatorOptions {
@@ -40,7 +40,7 @@ export interface AccumulatorOptions {
   readonly random: () => number;
   /** The maximum number of values that an accumulator may buffer, or 0 for no limit. */
   readonly heldMax: number;
-  readonly memory: HeldMemory;
+  readonly memory: MemoryAccount;
   /** Whether the result may be merged from partial results of shards. */
   readonly isShared?: boolean;
 }
@@ -48,7 +48,10 @@ export interface AccumulatorOptions {
 /**
  * Returns the kind of partial result that shards send, or undefined if the call needs all points.
  */
-export function whatIsSent(call: Call, keepsPoints: boolean): SharedCall["sends"] | undefined {
+export function partialResultKind(
+  call: Call,
+  keepsPoints: boolean,
+): PushedDownCall["sends"] | undefined {
   switch (call.name) {
     case "count":
       return call.args[0]?.kind === "call" ? "points" : "state";
@@ -66,7 +69,7 @@ export function whatIsSent(call: Call, keepsPoints: boolean): SharedCall["sends"
     case "spread":
     case "stddev":
     case "histogram":
-    case binColumn:
+    case histogramBinColumn:
       return "state";
     default:
       return undefined;
@@ -88,7 +91,7 @@ function accumulatorOf(call: Call, options: AccumulatorOptions): Accumulator | u
     case "count":
       return call.args[0]?.kind === "call"
         ? collect("values", function* ({ values }) {
-            return { value: (yield* distinctPlaces(values)).length };
+            return { value: (yield* distinctIndexes(values)).length };
           })
         : new CountAccumulator();
     case "sum":
@@ -99,7 +102,7 @@ function accumulatorOf(call: Call, options: AccumulatorOptions): Accumulator | u
     case "max":
     case "first":
     case "last":
-      return new BestAccumulator(call.name, keepsPoints);
+      return new SelectorAccumulator(call.name, keepsPoints);
     case "spread":
       return new SpreadAccumulator(isInteger);
     case "median":
@@ -118,7 +121,7 @@ function accumulatorOf(call: Call, options: AccumulatorOptions): Accumulator | u
     case "percentile": {
       const percent = numberOf(call, 1);
       return collect("points", function* (all) {
-        return cellAt(all, yield* percentilePlace(all.values, percent));
+        return cellAt(all, yield* percentileIndex(all.values, percent));
       });
     }
     case "distinct":
@@ -126,9 +129,9 @@ function accumulatorOf(call: Call, options: AccumulatorOptions): Accumulator | u
         return distinct(all, options.isAscending);
       });
     case "histogram":
-    case binColumn:
+    case histogramBinColumn:
       return new HistogramAccumulator({
-        givesStarts: call.name === binColumn,
+        givesStarts: call.name === histogramBinColumn,
         step: numberOf(call, 1),
         start: call.args.length > 2 ? numberOf(call, 2) : undefined,
         stop: call.args.length > 3 ? numberOf(call, 3) : undefined,
@@ -147,8 +150,8 @@ function accumulatorOf(call: Call, options: AccumulatorOptions): Accumulator | u
 }
 
 function collect(
-  keeping: Keeping,
-  finish: (collected: Collected) => PausedWork<Cell | undefined>,
+  keeping: CollectMode,
+  finish: (collected: CollectedPoints) => PausableWork<AggregateResult | undefined>,
 ): Accumulator {
   return new CollectAccumulator(keeping, function* (collected) {
     const cell = yield* finish(collected);
@@ -165,7 +168,10 @@ function numberOf(call: Call, at: number): number {
   return arg?.kind === "integer" || arg?.kind === "number" ? Number(arg.value) : NaN;
 }
 
-function cellAt({ values, points, rows }: Collected, place: number): Cell | undefined {
+function cellAt(
+  { values, points, rows }: CollectedPoints,
+  place: number,
+): AggregateResult | undefined {
   const value = values[place];
   const at = points[place];
   if (value === undefined || at === undefined) return undefined;
@@ -176,25 +182,28 @@ function cellAt({ values, points, rows }: Collected, place: number): Cell | unde
  * Returns each value once, with the first point that the scan finds for it (its latest, in a
  * descending query). The results are always sorted by ascending time and then by value.
  */
-function* distinct(all: Collected, isAscending: boolean): PausedWork<readonly Cell[]> {
+function* distinct(
+  all: CollectedPoints,
+  isAscending: boolean,
+): PausableWork<readonly AggregateResult[]> {
   const last = all.values.length - 1;
   const places = isAscending
-    ? yield* distinctPlaces(all.values)
-    : (yield* distinctPlaces(all.values.toReversed())).map((place) => last - place);
+    ? yield* distinctIndexes(all.values)
+    : (yield* distinctIndexes(all.values.toReversed())).map((place) => last - place);
   const inOrder = yield* inTimeOrder(all, places);
   return Array.from(inOrder).flatMap((place) => cellAt(all, place) ?? []);
 }
 
 /** Sorts point indexes by time and then by value. */
-function* inTimeOrder(all: Collected, places: readonly number[]): PausedWork<Uint32Array> {
-  const byTime = yield* timeComparison(all);
-  return yield* sortPlaces(Uint32Array.from(places), (a, b) => {
+function* inTimeOrder(all: CollectedPoints, places: readonly number[]): PausableWork<Uint32Array> {
+  const byTime = yield* makeTimeComparator(all);
+  return yield* stableSortIndexes(Uint32Array.from(places), (a, b) => {
     return byTime(a, b) || compareValues(all.values[a] ?? 0, all.values[b] ?? 0);
   });
 }
 
 /** Compares the points at indexes `a` and `b` by time. */
-function timeOrder({ points, rows }: Collected, a: number, b: number): number {
+function timeOrder({ points, rows }: CollectedPoints, a: number, b: number): number {
   const ofA = points[a];
   const ofB = points[b];
   if (ofA === undefined || ofB === undefined) return 0;
@@ -202,7 +211,11 @@ function timeOrder({ points, rows }: Collected, a: number, b: number): number {
 }
 
 /** Picks `size` random points by reservoir sampling, and sorts them by time and then by value. */
-function* sample(all: Collected, size: number, random: () => number): PausedWork<readonly Cell[]> {
+function* sample(
+  all: CollectedPoints,
+  size: number,
+  random: () => number,
+): PausableWork<readonly AggregateResult[]> {
   const places: number[] = [];
   for (let place = 0; place < all.values.length; place++) {
     if (place < size) places.push(place);
@@ -224,22 +237,26 @@ function collectTop(call: Call, tagSlots: readonly number[] | undefined): Accumu
   const sign = call.name === "top" ? -1 : 1;
   return new CollectAccumulator("points by time", function* (all) {
     const { values } = all;
-    const byTime = yield* timeComparison(all);
+    const byTime = yield* makeTimeComparator(all);
     const compare = (a: number, b: number): number =>
       compareValues(values[a] as FieldValue, values[b] as FieldValue) * sign || byTime(a, b);
     const places =
-      tagSlots === undefined ? placesOf(values) : yield* bestPerTags(all, tagSlots, compare);
-    const best = (yield* sortPlaces(places, compare)).slice(0, count);
-    return Array.from(yield* sortPlaces(best, byTime)).flatMap((place) => cellAt(all, place) ?? []);
+      tagSlots === undefined
+        ? sequentialIndexes(values)
+        : yield* bestPerTags(all, tagSlots, compare);
+    const best = (yield* stableSortIndexes(places, compare)).slice(0, count);
+    return Array.from(yield* stableSortIndexes(best, byTime)).flatMap(
+      (place) => cellAt(all, place) ?? [],
+    );
   });
 }
 
 /** Returns the index of the best value for each combination of tags. */
 function* bestPerTags(
-  { values, points, rows }: Collected,
+  { values, points, rows }: CollectedPoints,
   tagSlots: readonly number[],
   compare: (a: number, b: number) => number,
-): PausedWork<Uint32Array> {
+): PausableWork<Uint32Array> {
   const best = new Map<string, number>();
   for (let place = 0; place < values.length; place++) {
     if (place % TAGGED_PER_STEP === 0) yield;

@@ -16,7 +16,7 @@ import {
 import { QueryError } from "../compile/query-error.ts";
 import type { TimeInterval } from "../compile/windows.ts";
 import { windowOf } from "../compile/windows.ts";
-import { TimeWeighted } from "../../functions/time-weighted.ts";
+import { TimeWeightedFunction } from "../../functions/time-weighted.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 
 export interface PointFunctionOptions {
@@ -59,7 +59,7 @@ export function makePointFunction(call: Call, options: PointFunctionOptions): Po
       });
     case "time_weighted_integral":
     case "time_weighted_mean":
-      return new TimeWeighted({
+      return new TimeWeightedFunction({
         ...options.bounds,
         isMean: name === "time_weighted_mean",
         unitNs: durationOf(call) ?? SECOND_NS,

@@ -3,19 +3,19 @@
  * parallel arrays, which avoids a promise per row.
  */
 import { must } from "../../../base/assert.ts";
-import { timeAt } from "../../../models/series/catalog/series-time.ts";
+import { timeAtOffset } from "../../../models/series/catalog/series-time.ts";
 import type { EmitPoint } from "../../functions/point-function.ts";
-import { HeldPart } from "../../held-memory.ts";
-import type { HeldMemory } from "../../held-memory.ts";
-import type { Stream } from "../plan/groups.ts";
+import { MemoryScope } from "../../held-memory.ts";
+import type { MemoryAccount } from "../../held-memory.ts";
+import type { PointStream } from "../plan/groups.ts";
 import type { List } from "../plan/list.ts";
-import { storedOrder } from "../plan/list.ts";
+import { indexesInStorageOrder } from "../plan/list.ts";
 import type { Pacer } from "../plan/pacer.ts";
 import { PagedCursors } from "../plan/paged-cursors.ts";
-import { has, valueAt } from "../plan/points.ts";
+import { hasValueAt, valueAt } from "../plan/points.ts";
 import type { Points } from "../plan/points.ts";
 import type { CursorOptions, StreamCursors } from "../plan/stream-cursors.ts";
-import { OpenCursors } from "../plan/stream-cursors.ts";
+import { OpenStreamCursors } from "../plan/stream-cursors.ts";
 import { StreamHeap } from "../plan/stream-heap.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 
@@ -46,17 +46,23 @@ export interface MergeOptions extends CursorOptions {
 /**
  * Reads the points of a group. Streams are merged by time, or concatenated if they are unordered.
  */
-export function readPoints(streams: List<Stream>, options: MergeOptions): AsyncGenerator<RowBlock> {
-  return areUnordered(streams) ? readInTurn(streams, options) : mergePoints(streams, options);
+export function readPoints(
+  streams: List<PointStream>,
+  options: MergeOptions,
+): AsyncGenerator<RowBlock> {
+  return areUnordered(streams) ? readSequentially(streams, options) : mergePoints(streams, options);
 }
 
-async function* readInTurn(streams: List<Stream>, options: MergeOptions): AsyncGenerator<RowBlock> {
+async function* readSequentially(
+  streams: List<PointStream>,
+  options: MergeOptions,
+): AsyncGenerator<RowBlock> {
   for (const stream of streams) yield* mergePoints([stream], options);
 }
 
 /** Calls `take` with the time and value of each point that has a value in `slot`. */
 export async function readValues(
-  streams: List<Stream>,
+  streams: List<PointStream>,
   { slot, bounds, pacer }: Pick<MergeOptions, "bounds" | "pacer"> & { readonly slot: number },
   take: EmitPoint,
 ): Promise<void> {
@@ -65,35 +71,36 @@ export async function readValues(
     for (const [i, points] of block.points.entries()) {
       const row = block.rows[i] ?? 0;
       const column = points.column(slot);
-      if (column !== undefined && has(column, row)) take(points.time(row), valueAt(column, row));
+      if (column !== undefined && hasValueAt(column, row))
+        take(points.time(row), valueAt(column, row));
     }
   }
 }
 
 /** Returns the first time of the first non-empty stream, or undefined if all streams are empty. */
-export async function someFirstTime(
-  streams: List<Stream>,
+export async function firstTimeOfAnyStream(
+  streams: List<PointStream>,
   bounds: TimeBounds,
 ): Promise<bigint | undefined> {
   for (const stream of streams) {
     for await (const points of stream.read({ ...bounds, takesFew: true })) {
-      return timeAt(points.startHour, points.firstOffset);
+      return timeAtOffset(points.startHour, points.firstOffset);
     }
   }
   return undefined;
 }
 
-function areUnordered(streams: List<Stream>): boolean {
+function areUnordered(streams: List<PointStream>): boolean {
   for (const { isUnordered } of streams) if (!isUnordered) return false;
   return true;
 }
 
 export async function* mergePoints(
-  streams: List<Stream>,
+  streams: List<PointStream>,
   options: MergeOptions,
 ): AsyncGenerator<RowBlock> {
   const { pacer, rowsWanted } = options;
-  const memory = new HeldPart(pacer.context.memory);
+  const memory = new MemoryScope(pacer.context.memory);
   try {
     const { heap, cursors } = await openStreams(streams, options, memory);
     let blockRows = Math.min(rowsWanted, BLOCK_ROWS);
@@ -120,24 +127,24 @@ export async function* mergePoints(
 
 /** Opens every stream at its first point. */
 async function openStreams(
-  streams: List<Stream>,
+  streams: List<PointStream>,
   options: MergeOptions,
-  memory: HeldMemory,
+  memory: MemoryAccount,
 ): Promise<{ readonly heap: StreamHeap; readonly cursors: StreamCursors }> {
   const { bounds, pacer, tieSlots } = options;
   const { fewSeries = FEW_STREAMS, pagedValues } = pacer.context;
   const { isAscending } = bounds;
   const isMany = streams.length > fewSeries;
   memory.hold(streams.length * (isMany ? CLOSED_BYTES : OPEN_BYTES));
-  let rowTies: Stream["rowTies"];
+  let rowTies: PointStream["rowTies"];
   const heap = new StreamHeap(isAscending, (a, b) => {
     const ties = rowTies === "streams" ? undefined : (rowTies ?? tieSlots);
     return isLessAtOneTime(cursors, [a, b], { ties, isAscending });
   });
   const cursors: StreamCursors = isMany
     ? new PagedCursors(heap, options, { streams, memory, pagedValues })
-    : new OpenCursors(heap, options);
-  const order = isMany ? await pacer.run(storedOrder(streams)) : undefined;
+    : new OpenStreamCursors(heap, options);
+  const order = isMany ? await pacer.run(indexesInStorageOrder(streams)) : undefined;
   for (let i = 0; i < streams.length; i++) {
     if (pacer.isDue()) await pacer.pause();
     const place = order?.[i] ?? i;

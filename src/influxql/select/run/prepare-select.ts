@@ -9,14 +9,14 @@ import { anyExpression } from "../../walk.ts";
 import type { CompiledSelect } from "../compile/compile.ts";
 import { compileSelect } from "../compile/compile.ts";
 import { compilePattern } from "../plan/evaluate.ts";
-import type { Side } from "./join-source.ts";
+import type { JoinInput } from "./join-source.ts";
 import { JoinSource, MergeSource } from "./join-source.ts";
 import { planSelect } from "../plan/plan.ts";
 import { QueryError } from "../compile/query-error.ts";
 import type { RowSource } from "../plan/row-source.ts";
 import type { RunSettings } from "./run-select.ts";
 import { SelectRun } from "./run-select.ts";
-import { warnOfPlan } from "../plan/warn-of-plan.ts";
+import { emitPlanWarnings } from "../plan/warn-of-plan.ts";
 import { SubquerySource } from "./subquery-source.ts";
 
 /** Prepares a SELECT for execution. `dimensions` are the GROUP BY tags of the enclosing query. */
@@ -41,7 +41,7 @@ export function prepareSelect(
     }
   };
   const plan = planSelect(compiled, { context, outerDimensions: dimensions, makeRowSource });
-  warnOfPlan(plan, context);
+  emitPlanWarnings(plan, context);
   const run = new SelectRun(plan, settings);
   settings.onPrepared?.(run);
   return run;
@@ -90,7 +90,7 @@ function namedSources(source: Source, { context }: RunSettings): Source[] {
   return named;
 }
 
-function makeSide(source: Source, compiled: CompiledSelect, { settings, outer }: Scope): Side {
+function makeSide(source: Source, compiled: CompiledSelect, { settings, outer }: Scope): JoinInput {
   const statement: SelectStatement = {
     ...selectAll([source]),
     dimensions: outer.map((name) => ({ kind: "reference", name, cast: undefined })),

@@ -17,7 +17,7 @@ export interface ItemRange {
   readonly to: number;
 }
 
-export interface WantedItem<T> {
+export interface ReadAheadRequest<T> {
   readonly kind: string;
   /** The range of items in the same group as the requested item. */
   readonly group: ItemRange;
@@ -47,7 +47,7 @@ export class ReadAhead<T> {
     this.#all = { from: 0, to: count };
   }
 
-  async get(at: number, wanted: WantedItem<T>): Promise<T> {
+  async get(at: number, wanted: ReadAheadRequest<T>): Promise<T> {
     const reading = this.#readingOf(at, wanted);
     const page = pageOf(reading, at, wanted);
     const next = at >= reading.last ? page.to : page.from - 1;
@@ -56,7 +56,7 @@ export class ReadAhead<T> {
     return (await page.items)[at - page.from] as T;
   }
 
-  #readingOf(at: number, { kind, group }: WantedItem<T>): Reading<T> {
+  #readingOf(at: number, { kind, group }: ReadAheadRequest<T>): Reading<T> {
     const reading = this.#readings.get(kind) ?? { within: group, pages: [], last: at };
     if (!has(reading.within, at)) reading.within = this.#all;
     this.#readings.delete(kind);
@@ -67,7 +67,11 @@ export class ReadAhead<T> {
   }
 }
 
-function pageOf<T>({ pages, within }: Reading<T>, at: number, wanted: WantedItem<T>): Page<T> {
+function pageOf<T>(
+  { pages, within }: Reading<T>,
+  at: number,
+  wanted: ReadAheadRequest<T>,
+): Page<T> {
   const known = pages.find((page) => has(page, at));
   if (known !== undefined) return known;
   const start = at - (at % wanted.pageItems);

@@ -3,42 +3,42 @@
  */
 import { must } from "../../../base/assert.ts";
 import type { SeriesView } from "../../../models/series/columns/series-scan.ts";
-import type { HeldMemory } from "../../held-memory.ts";
+import type { MemoryAccount } from "../../held-memory.ts";
 import type {
-  AskedSeries,
+  RequestedSeries,
   FoldRequest,
   PartialResult,
-  SavedState,
+  AccumulatorState,
   ScanRequest,
-  SentPoints,
+  SerializedPoints,
   SeriesPage,
   SeriesSource,
-  SharedCall,
+  PushedDownCall,
 } from "../../point-shards.ts";
 import { SeriesStreams } from "../plan/groups.ts";
-import type { Pace, Pacer } from "../plan/pacer.ts";
+import type { PacingContext, Pacer } from "../plan/pacer.ts";
 import type { Points } from "../plan/points.ts";
-import { Buckets } from "./buckets.ts";
+import { TimeBuckets } from "./buckets.ts";
 import { foldPoints } from "./fold-points.ts";
-import type { Folding } from "./fold-points.ts";
+import type { SlotAccumulator } from "./fold-points.ts";
 import { makeAccumulator } from "./make-accumulator.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
-import { sentPoints } from "./sent-points.ts";
+import { serializePoints } from "./sent-points.ts";
 
-export interface ShardReading {
+export interface ShardReadContext {
   readonly view: SeriesView;
-  readonly pacer: Pacer<Pace>;
-  readonly memory: HeldMemory;
+  readonly pacer: Pacer<PacingContext>;
+  readonly memory: MemoryAccount;
 }
 
 export async function scanSeries(
   { sources, series, bounds, pointsMax }: ScanRequest,
-  { view, pacer }: ShardReading,
+  { view, pacer }: ShardReadContext,
 ): Promise<SeriesPage[]> {
   const reader = new CountingReader(sources, view);
   const pages: SeriesPage[] = [];
   for (const asked of series) {
-    const sent: SentPoints[] = [];
+    const sent: SerializedPoints[] = [];
     let room = pointsMax;
     let left = 0;
     let next: bigint | undefined;
@@ -47,7 +47,7 @@ export async function scanSeries(
       const first = bounds.isAscending ? 0 : points.count - count;
       left = points.count - count;
       const rows = left > 0 ? Uint32Array.from({ length: count }, (_, i) => first + i) : undefined;
-      sent.push(sentPoints(points, rows));
+      sent.push(serializePoints(points, rows));
       room -= count;
       if (room === 0 || bounds.takesFew === true) {
         next = bounds.isAscending ? points.time(count - 1) + 1n : points.time(first) - 1n;
@@ -64,10 +64,10 @@ export async function scanSeries(
 
 export async function foldGroups(
   request: FoldRequest,
-  { view, pacer, memory }: ShardReading,
+  { view, pacer, memory }: ShardReadContext,
 ): Promise<PartialResult[]> {
   const reader = new CountingReader(request.sources, view);
-  const buckets = new Buckets(request.buckets);
+  const buckets = new TimeBuckets(request.buckets);
   const leaves = request.calls.map((shared) => leafOf(shared, request, memory));
   const choosing = leaves.filter(({ shared }) => shared?.sends === "points");
   const saving = leaves.filter((leaf) => !choosing.includes(leaf));
@@ -84,7 +84,7 @@ export async function foldGroups(
       if (pacer.isDue()) await pacer.pause();
     }
     const slots = buckets.order();
-    const state: SavedState = [];
+    const state: AccumulatorState = [];
     for (const { accumulator } of saving) for (const slot of slots) accumulator.save?.(slot, state);
     const starts = buckets.isDense ? undefined : slots.map((slot) => buckets.startOf(slot));
     const chosen = choosing.length > 0 ? await chosenOf(choosing, { slots, origins }, pacer) : [];
@@ -95,7 +95,11 @@ export async function foldGroups(
   return results;
 }
 
-function leafOf(shared: SharedCall, request: FoldRequest, memory: HeldMemory): Folding {
+function leafOf(
+  shared: PushedDownCall,
+  request: FoldRequest,
+  memory: MemoryAccount,
+): SlotAccumulator {
   const [inner] = shared.call.args;
   // count(distinct(v)) needs the same points as distinct(v).
   const accumulator = makeAccumulator(inner?.kind === "call" ? inner : shared.call, {
@@ -124,9 +128,9 @@ interface Origin {
  * shard.
  */
 async function chosenOf(
-  leaves: readonly Folding[],
+  leaves: readonly SlotAccumulator[],
   { slots, origins }: { slots: readonly number[]; origins: WeakMap<Points, Origin> },
-  pacer: Pacer<Pace>,
+  pacer: Pacer<PacingContext>,
 ): Promise<PartialResult["chosen"]> {
   const chosen = new Map<Points, Origin>();
   for (const { accumulator } of leaves) {
@@ -141,7 +145,10 @@ async function chosenOf(
   }
   return [...chosen]
     .sort(([, a], [, b]) => a.order - b.order)
-    .map(([points, { place, rows }]) => [place, sentPoints(points, Uint32Array.from(rows).sort())]);
+    .map(([points, { place, rows }]) => [
+      place,
+      serializePoints(points, Uint32Array.from(rows).sort()),
+    ]);
 }
 
 class CountingReader {
@@ -157,7 +164,7 @@ class CountingReader {
     this.#streams = sources.map((source) => new SeriesStreams(source, { view, countPoints }));
   }
 
-  read([source, id, tags]: AskedSeries, bounds: TimeBounds): Iterable<Points> {
+  read([source, id, tags]: RequestedSeries, bounds: TimeBounds): Iterable<Points> {
     return this.#streams[source]?.of(id, tags)?.read(bounds) ?? [];
   }
 

@@ -7,12 +7,12 @@ import type { Call, Expression, Fill, Reference } from "../../ast.ts";
 import type { ColumnType } from "../../column-type.ts";
 import type { Value } from "../../result.ts";
 import { compileExpression } from "../plan/evaluate.ts";
-import type { Compiled } from "../plan/evaluate.ts";
-import type { SelectPlan, Slot } from "../plan/plan.ts";
+import type { CompiledExpression } from "../plan/evaluate.ts";
+import type { SelectPlan, ValueSlot } from "../plan/plan.ts";
 import { callKey } from "../plan/plan.ts";
-import { plainFill } from "./call-series.ts";
+import { plainColumnFillValue } from "./call-series.ts";
 import type { Points } from "../plan/points.ts";
-import { typeOf } from "../compile/types.ts";
+import { inferExpressionType } from "../compile/types.ts";
 
 /** The inputs of the current row. One object is reused for all rows of a group. */
 export interface RowState {
@@ -24,17 +24,17 @@ export interface RowState {
   before: Value[];
 }
 
-export function startRows(): RowState {
+export function createRowState(): RowState {
   return { points: undefined, row: 0, values: [], before: [] };
 }
 
 export class RowBuilder {
-  readonly #columns: readonly Compiled<RowState>[];
+  readonly #columns: readonly CompiledExpression<RowState>[];
 
-  constructor(plan: SelectPlan, slots: readonly Slot[]) {
+  constructor(plan: SelectPlan, slots: readonly ValueSlot[]) {
     const places = new Map(plan.calls.map((call, place) => [callKey(call), place]));
-    const resolve = (leaf: Reference | Call): Compiled<RowState> => {
-      const type = typeOf(leaf, plan.typeOfReference);
+    const resolve = (leaf: Reference | Call): CompiledExpression<RowState> => {
+      const type = inferExpressionType(leaf, plan.typeOfReference);
       if (leaf.kind === "reference") {
         const slot = slotOf(slots, leaf.name, type);
         return { type, evaluate: plainColumn(slot, type, plan.compiled.statement.fill) };
@@ -52,7 +52,7 @@ export class RowBuilder {
     const row = new Array<Value>(columns.length + 1);
     row[0] = time;
     for (let at = 0; at < columns.length; at++) {
-      row[at + 1] = finite((columns[at] as Compiled<RowState>).evaluate(state));
+      row[at + 1] = finite((columns[at] as CompiledExpression<RowState>).evaluate(state));
     }
     return row;
   }
@@ -65,7 +65,7 @@ function plainColumn(
 ): (state: RowState) => Value {
   switch (fill?.mode) {
     case "number": {
-      const constant = plainFill(fill.value, type);
+      const constant = plainColumnFillValue(fill.value, type);
       return ({ points, row }) => points?.value(slot, row) ?? constant;
     }
     case "previous":
@@ -80,6 +80,6 @@ function finite(value: Value): Value {
   return typeof value === "number" && !Number.isFinite(value) ? null : value;
 }
 
-export function slotOf(slots: readonly Slot[], name: string, type: Slot["type"]): number {
+export function slotOf(slots: readonly ValueSlot[], name: string, type: ValueSlot["type"]): number {
   return slots.findIndex((slot) => slot.name === name && slot.type === type);
 }

@@ -1,9 +1,9 @@
 /** Applies HAVING, ORDER BY a column, OFFSET and LIMIT to the rows of one series. */
 import type { Call, Reference } from "../../ast.ts";
-import { HeldPart } from "../../held-memory.ts";
-import type { HeldMemory } from "../../held-memory.ts";
+import { MemoryScope } from "../../held-memory.ts";
+import type { MemoryAccount } from "../../held-memory.ts";
 import type { Value } from "../../result.ts";
-import type { Compiled } from "../plan/evaluate.ts";
+import type { CompiledExpression } from "../plan/evaluate.ts";
 import { compileExpression } from "../plan/evaluate.ts";
 import type { SelectPlan } from "../plan/plan.ts";
 import { callKey } from "../plan/plan.ts";
@@ -23,14 +23,14 @@ export class RowFilter {
   #given = 0;
   /** The rows that are buffered for sorting. */
   #kept: Row[] = [];
-  readonly #memory: HeldPart;
+  readonly #memory: MemoryScope;
   readonly #rowBytes: number;
 
-  constructor(plan: SelectPlan, memory: HeldMemory) {
-    this.#memory = new HeldPart(memory);
+  constructor(plan: SelectPlan, memory: MemoryAccount) {
+    this.#memory = new MemoryScope(memory);
     this.#rowBytes = ROW_BYTES + plan.columns.length * CELL_BYTES;
     const { statement } = plan.compiled;
-    this.#having = havingTest(plan);
+    this.#having = compileHaving(plan);
     this.#sort = sortColumns(plan);
     // As in InfluxDB 1.x, a raw query of stored points with OFFSET but no LIMIT returns one row.
     const isStored = plan.inputs.every(({ kind }) => kind === "measurement");
@@ -82,7 +82,7 @@ export class RowFilter {
 }
 
 /** Compiles the plan's HAVING clause to a row predicate. Returns undefined if there is none. */
-export function havingTest(plan: SelectPlan): ((row: Row) => boolean) | undefined {
+export function compileHaving(plan: SelectPlan): ((row: Row) => boolean) | undefined {
   const { having } = plan.compiled.statement;
   if (having === undefined) return undefined;
   const condition = compileExpression(having, columnOf(plan));
@@ -90,7 +90,7 @@ export function havingTest(plan: SelectPlan): ((row: Row) => boolean) | undefine
 }
 
 /** Returns a resolver that maps the names and calls in HAVING to selected columns. */
-function columnOf(plan: SelectPlan): (leaf: Reference | Call) => Compiled<Row> {
+function columnOf(plan: SelectPlan): (leaf: Reference | Call) => CompiledExpression<Row> {
   return (leaf) => {
     const place =
       leaf.kind === "reference"

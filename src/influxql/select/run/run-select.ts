@@ -5,32 +5,32 @@
 import { compareKeys } from "../../../base/key.ts";
 import type { Call, SelectStatement } from "../../ast.ts";
 import { TIME_MAX, TIME_MIN } from "../../../models/series/catalog/series-time.ts";
-import { sortPlaces } from "../../functions/paused-sort.ts";
-import { factsOf, isTop } from "../../functions/function-facts.ts";
+import { stableSortIndexes } from "../../functions/paused-sort.ts";
+import { functionTraitsOf, isTopOrBottom } from "../../functions/function-facts.ts";
 import type { SelectContext, Value } from "../../result.ts";
 import type { AggregateSettings } from "./aggregate.ts";
 import { Aggregation } from "./aggregate.ts";
 import type { CallSeries } from "./call-series.ts";
 import { missingValue } from "./call-series.ts";
 import { checkArgumentTypes } from "../plan/check-types.ts";
-import { collectSlots, selectedSlots, tieSlots } from "../plan/collect-slots.ts";
-import type { Group } from "../plan/groups.ts";
+import { collectSlots, selectedSlots, tieBreakSlots } from "../plan/collect-slots.ts";
+import type { ResultGroup } from "../plan/groups.ts";
 import { planGroups } from "../plan/groups.ts";
 import { limitSeries } from "../plan/limit-series.ts";
 import type { List } from "../plan/list.ts";
-import { mapList, pickFrom, reversedList } from "../plan/list.ts";
-import { readPoints, someFirstTime } from "./merge-points.ts";
-import type { Pacer, PausedWork } from "../plan/pacer.ts";
-import type { SelectPlan, Slot } from "../plan/plan.ts";
+import { mapList, selectByIndexes, reversedList } from "../plan/list.ts";
+import { readPoints, firstTimeOfAnyStream } from "./merge-points.ts";
+import type { Pacer, PausableWork } from "../plan/pacer.ts";
+import type { SelectPlan, ValueSlot } from "../plan/plan.ts";
 import { QueryError } from "../compile/query-error.ts";
-import { RowBuilder, slotOf, startRows } from "./row-builder.ts";
+import { RowBuilder, slotOf, createRowState } from "./row-builder.ts";
 import { RowFilter } from "./row-filter.ts";
 import { SeamlessCalls } from "./seamless-calls.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
-import { typeOf } from "../compile/types.ts";
+import { inferExpressionType } from "../compile/types.ts";
 import { windowOf } from "../compile/windows.ts";
 import type { TimeWindow } from "../compile/windows.ts";
-import { SpreadGroups } from "./spread-groups.ts";
+import { ShardedGroups } from "./spread-groups.ts";
 
 export type Rows = readonly (readonly Value[])[];
 
@@ -47,13 +47,13 @@ export interface RunSettings {
 export class SelectRun {
   readonly plan: SelectPlan;
   readonly #settings: RunSettings;
-  readonly #slots: readonly Slot[];
+  readonly #slots: readonly ValueSlot[];
   readonly #bounds: TimeBounds;
   #aggregation: Aggregation | undefined;
   #seamless: SeamlessCalls | undefined;
   #builder: RowBuilder | undefined;
   #rawSlots: RawSlots | undefined;
-  #spread: SpreadGroups | undefined;
+  #shardedGroups: ShardedGroups | undefined;
 
   constructor(plan: SelectPlan, settings: RunSettings) {
     this.plan = plan;
@@ -64,17 +64,17 @@ export class SelectRun {
   }
 
   /** Returns the groups in result order, or an empty list if the query cannot produce rows. */
-  *planGroups(): PausedWork<List<Group>> {
+  *planGroups(): PausableWork<List<ResultGroup>> {
     const groups = yield* this.#orderedGroups();
     const { context, countPoints, pacer } = this.#settings;
     const { shards } = context;
     const hasSeries = this.plan.inputs.some(({ kind }) => kind === "measurement");
     if (shards === undefined || !hasSeries) return groups;
-    this.#spread = yield* SpreadGroups.of(groups, { shards, countPoints, pacer });
-    return this.#spread.groups;
+    this.#shardedGroups = yield* ShardedGroups.of(groups, { shards, countPoints, pacer });
+    return this.#shardedGroups.groups;
   }
 
-  *#orderedGroups(): PausedWork<List<Group>> {
+  *#orderedGroups(): PausableWork<List<ResultGroup>> {
     const { plan } = this;
     const { context, countPoints, pacer } = this.#settings;
     const { statement, isRaw, hasPlainColumns, isAscending } = plan.compiled;
@@ -106,7 +106,7 @@ export class SelectRun {
   #hasKnownColumns(): boolean {
     const { plan } = this;
     if (plan.compiled.isRaw) return plan.types.slice(1).some((type) => type !== "unknown");
-    return plan.calls.some((call) => typeOf(call, plan.typeOfReference) !== "unknown");
+    return plan.calls.some((call) => inferExpressionType(call, plan.typeOfReference) !== "unknown");
   }
 
   #aggregateSettings(): AggregateSettings {
@@ -128,9 +128,10 @@ export class SelectRun {
       heldMax: limits.heldMax,
       memory,
       random,
-      isSelector: only !== undefined && others.length === 0 && factsOf(only).kind === "selector",
-      tieSlots: tieSlots(plan, this.#slots),
-      foldOnShards: isShared ? (group, scan) => this.#spread?.fold(group, scan) : undefined,
+      isSelector:
+        only !== undefined && others.length === 0 && functionTraitsOf(only).kind === "selector",
+      tieSlots: tieBreakSlots(plan, this.#slots),
+      foldOnShards: isShared ? (group, scan) => this.#shardedGroups?.fold(group, scan) : undefined,
       slotOf: (call) => {
         const arg = inner(call).args[0];
         return arg?.kind === "reference"
@@ -138,7 +139,7 @@ export class SelectRun {
           : -1;
       },
       tagSlotsOf: (call) => {
-        if (!isTop(call) || call.args.length < 3) return undefined;
+        if (!isTopOrBottom(call) || call.args.length < 3) return undefined;
         return call.args.slice(1, -1).flatMap((arg) => {
           if (arg.kind !== "reference" || plan.typeOfReference(arg) !== "tag") return [];
           return [slotOf(this.#slots, arg.name, "tag")];
@@ -151,7 +152,7 @@ export class SelectRun {
    * Yields the rows of a group in batches, with the time as the first column. A seamless SELECT
    * yields only the rows within `wanted`.
    */
-  async *rows(group: Group, wanted?: TimeBounds): AsyncGenerator<Rows> {
+  async *rows(group: ResultGroup, wanted?: TimeBounds): AsyncGenerator<Rows> {
     const { memory, seamless } = this.#settings.context;
     const bounds = seamless && wanted ? this.#within(wanted) : this.#bounds;
     if (bounds.from > bounds.to) return;
@@ -176,7 +177,7 @@ export class SelectRun {
   /**
    * For a seamless SELECT, returns the windows whose rows depend on the group's points in `span`.
    */
-  async reach(group: Group, span: TimeWindow): Promise<TimeWindow> {
+  async reach(group: ResultGroup, span: TimeWindow): Promise<TimeWindow> {
     const bounds = this.#within({ from: span.start, to: span.end - 1n });
     if (this.#seamless === undefined || bounds.from > bounds.to) return span;
     return this.#seamless.reach(group, bounds);
@@ -187,9 +188,9 @@ export class SelectRun {
     return { ...all, from: from > all.from ? from : all.from, to: to < all.to ? to : all.to };
   }
 
-  async *#rawRows(group: Group, bounds: TimeBounds): AsyncGenerator<Rows> {
+  async *#rawRows(group: ResultGroup, bounds: TimeBounds): AsyncGenerator<Rows> {
     const builder = (this.#builder ??= new RowBuilder(this.plan, this.#slots));
-    const state = startRows();
+    const state = createRowState();
     const { driving, ties } = (this.#rawSlots ??= rawSlots(this.#slots, this.plan));
     const { keepsSeriesOrder, pacer } = this.#settings;
     const wanted = rowsWanted(this.plan.compiled.statement) ?? Infinity;
@@ -212,7 +213,7 @@ export class SelectRun {
     }
   }
 
-  async #compute(group: Group, all: TimeBounds): Promise<readonly CallSeries[]> {
+  async #compute(group: ResultGroup, all: TimeBounds): Promise<readonly CallSeries[]> {
     const { pacer } = this.#settings;
     if (this.#seamless !== undefined) {
       if (pacer.isDue()) await pacer.pause();
@@ -233,7 +234,7 @@ export class SelectRun {
    * Yields growing prefixes of the time range, since the first windows may already satisfy LIMIT.
    * Yields nothing if a later point could change an earlier row.
    */
-  async *#firstBounds(group: Group, wanted: number): AsyncGenerator<TimeBounds> {
+  async *#firstBounds(group: ResultGroup, wanted: number): AsyncGenerator<TimeBounds> {
     const { plan } = this;
     const { interval, statement } = plan.compiled;
     if (interval === undefined || interval.months > 0) return;
@@ -241,7 +242,7 @@ export class SelectRun {
     if (plan.calls.some((call) => call.args[0]?.kind === "call")) return;
     const all = this.#bounds;
     const first = all.isAscending
-      ? (plan.compiled.range.from ?? (await someFirstTime(group.streams, all)))
+      ? (plan.compiled.range.from ?? (await firstTimeOfAnyStream(group.streams, all)))
       : all.to;
     if (first === undefined) return;
     const length = interval.ns * BigInt(wanted);
@@ -275,10 +276,10 @@ export class SelectRun {
   *#joinedRows(series: readonly CallSeries[]): Generator<Rows> {
     const { plan } = this;
     const builder = (this.#builder ??= new RowBuilder(plan, this.#slots));
-    const state = startRows();
+    const state = createRowState();
     const { fill } = plan.compiled.statement;
     const missing = plan.calls.map((call) =>
-      missingValue(fill, typeOf(call, plan.typeOfReference)),
+      missingValue(fill, inferExpressionType(call, plan.typeOfReference)),
     );
     // The results of a seamless query have already been filled.
     const keepsLast = fill?.mode === "previous" && this.#seamless === undefined;
@@ -349,24 +350,27 @@ interface RawSlots {
   readonly ties: readonly number[];
 }
 
-function rawSlots(slots: readonly Slot[], plan: SelectPlan): RawSlots {
+function rawSlots(slots: readonly ValueSlot[], plan: SelectPlan): RawSlots {
   // Exclude the condition's slots, which follow the selected slots.
   const selected = slots.slice(0, selectedSlots(plan).length);
   const driving = selected.flatMap((slot, index) =>
     slot.type === "tag" || slot.type === "unknown" ? [] : [index],
   );
-  return { driving, ties: tieSlots(plan, slots) };
+  return { driving, ties: tieBreakSlots(plan, slots) };
 }
 
 /** Returns whether a call's result is independent of the order in which series are read. */
 function isOrderless(call: Call): boolean {
   const first = call.args[0];
   if (first?.kind === "call" && call.name !== "count") return isOrderless(first);
-  return factsOf(call).isOrderless === true;
+  return functionTraitsOf(call).isOrderless === true;
 }
 
 /** Applies ORDER BY on GROUP BY tags, which sorts the series rather than their rows. */
-function* orderByTags(groups: List<Group>, { orderBy }: SelectStatement): PausedWork<List<Group>> {
+function* orderByTags(
+  groups: List<ResultGroup>,
+  { orderBy }: SelectStatement,
+): PausableWork<List<ResultGroup>> {
   let ordered = groups;
   for (const { name, isAscending } of orderBy.toReversed()) {
     if (name.toLowerCase() === "time") continue;
@@ -376,11 +380,11 @@ function* orderByTags(groups: List<Group>, { orderBy }: SelectStatement): Paused
       values.push(tags.find(([key]) => key === name)?.[1] ?? "");
       if (values.length % ROWS_PER_STEP === 0) yield;
     }
-    const places = yield* sortPlaces(
+    const places = yield* stableSortIndexes(
       Uint32Array.from(values, (_value, place) => place),
       (a, b) => compareKeys(values[a] ?? "", values[b] ?? "") * sign,
     );
-    ordered = pickFrom(ordered, places);
+    ordered = selectByIndexes(ordered, places);
   }
   return ordered;
 }

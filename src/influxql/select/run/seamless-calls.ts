@@ -5,25 +5,30 @@
  */
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Call } from "../../ast.ts";
-import { factsOf } from "../../functions/function-facts.ts";
-import { memoryOf } from "../../functions/function-memory.ts";
+import { functionTraitsOf } from "../../functions/function-facts.ts";
+import { lookbackOf } from "../../functions/function-memory.ts";
 import type { PointFunction } from "../../functions/point-function.ts";
 import type { Value } from "../../result.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
-import { typeOf } from "../compile/types.ts";
+import { inferExpressionType } from "../compile/types.ts";
 import { windowOf } from "../compile/windows.ts";
 import type { TimeInterval, TimeWindow } from "../compile/windows.ts";
-import type { Group } from "../plan/groups.ts";
+import type { ResultGroup } from "../plan/groups.ts";
 import type { Pacer } from "../plan/pacer.ts";
 import { Aggregation, pointFunctionOf } from "./aggregate.ts";
 import type { AggregateSettings } from "./aggregate.ts";
 import { emptySeries, fillConstant } from "./call-series.ts";
 import type { CallSeries } from "./call-series.ts";
-import { filledLinearly, filledWith, filledWithPrevious, whileAlive } from "./filled-timeline.ts";
-import { readValues, someFirstTime } from "./merge-points.ts";
-import { readOnceAround, spanOfBoth } from "./timeline.ts";
+import {
+  filledLinearly,
+  filledWithConstant,
+  filledWithPrevious,
+  restrictToActiveWindows,
+} from "./filled-timeline.ts";
+import { readValues, firstTimeOfAnyStream } from "./merge-points.ts";
+import { cacheAroundSpan, enclosingSpan } from "./timeline.ts";
 import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
-import { transformed } from "./transformed-timeline.ts";
+import { transformTimeline } from "./transformed-timeline.ts";
 
 /**
  * The maximum number of cached aggregations. Most groups read the same spans and can reuse them.
@@ -38,7 +43,7 @@ export interface SeamlessSettings extends AggregateSettings {
 
 /** The state of the reads for one group. */
 interface GroupReads {
-  readonly group: Group;
+  readonly group: ResultGroup;
   /** The requested time span. */
   readonly wanted: TimeWindow;
   /** The cached results of the per-window aggregates, keyed by span. */
@@ -60,7 +65,7 @@ export class SeamlessCalls {
   }
 
   /** Returns the results of the plan's calls for the windows within the bounds. */
-  async compute(group: Group, bounds: TimeBounds): Promise<CallSeries[]> {
+  async compute(group: ResultGroup, bounds: TimeBounds): Promise<CallSeries[]> {
     const span = this.#windowsOf(bounds);
     const results: CallSeries[] = [];
     for (const line of this.#timelines(group, span)) {
@@ -72,10 +77,11 @@ export class SeamlessCalls {
   }
 
   /** Returns the windows whose results depend on the points within the bounds. */
-  async reach(group: Group, bounds: TimeBounds): Promise<TimeWindow> {
+  async reach(group: ResultGroup, bounds: TimeBounds): Promise<TimeWindow> {
     const span = this.#windowsOf(bounds);
     let all = span;
-    for (const line of this.#timelines(group, span)) all = spanOfBoth(all, await line.reach(span));
+    for (const line of this.#timelines(group, span))
+      all = enclosingSpan(all, await line.reach(span));
     return all;
   }
 
@@ -84,7 +90,7 @@ export class SeamlessCalls {
     return { start: windowOf(interval, from).start, end: windowOf(interval, to).end };
   }
 
-  #timelines(group: Group, wanted: TimeWindow): Timeline[] {
+  #timelines(group: ResultGroup, wanted: TimeWindow): Timeline[] {
     const { plan, fill } = this.#settings;
     const reads: GroupReads = { group, wanted, windows: new Map() };
     // With several calls, FILL(previous) also fills rows for which a transformation has no result.
@@ -94,40 +100,40 @@ export class SeamlessCalls {
       const leaf = leafOf(call);
       if (fillsRows && leaf !== call) return filledWithPrevious(line, this.#scope);
       if (leaf === undefined || this.#constantOf(leaf) === null) return line;
-      return whileAlive(line, this.#ofWindows(leaf, reads), this.#scope);
+      return restrictToActiveWindows(line, this.#aggregateTimeline(leaf, reads), this.#scope);
     });
   }
 
   #timeline(call: Call, reads: GroupReads): Timeline {
-    const memory = memoryOf(call);
-    if (memory === undefined) return this.#filled(call, this.#ofWindows(call, reads));
+    const memory = lookbackOf(call);
+    if (memory === undefined) return this.#filled(call, this.#aggregateTimeline(call, reads));
     const [inner] = call.args;
     const input =
-      inner?.kind === "call" ? this.#timeline(inner, reads) : this.#ofPoints(call, reads);
+      inner?.kind === "call" ? this.#timeline(inner, reads) : this.#pointTimeline(call, reads);
     const make = (): PointFunction => pointFunctionOf(call, this.#settings);
-    return transformed(input, { ...memory, make }, this.#scope);
+    return transformTimeline(input, { ...memory, make }, this.#scope);
   }
 
   #filled(leaf: Call, line: Timeline): Timeline {
     const { plan, fill } = this.#settings;
-    if (factsOf(leaf).returnsRows === true) return line;
+    if (functionTraitsOf(leaf).returnsRows === true) return line;
     if (fill?.mode === "previous") return filledWithPrevious(line, this.#scope);
     if (fill?.mode === "linear") {
-      return filledLinearly(line, typeOf(leaf, plan.typeOfReference), this.#scope);
+      return filledLinearly(line, inferExpressionType(leaf, plan.typeOfReference), this.#scope);
     }
     const constant = this.#constantOf(leaf);
-    return constant === null ? line : filledWith(line, constant, this.#scope);
+    return constant === null ? line : filledWithConstant(line, constant, this.#scope);
   }
 
   /** Returns the constant that fills an aggregate's empty windows, or null if there is none. */
   #constantOf(leaf: Call): Value {
     const { plan, fill } = this.#settings;
-    if (factsOf(leaf).returnsRows === true) return null;
-    const type = typeOf(leaf, plan.typeOfReference);
+    if (functionTraitsOf(leaf).returnsRows === true) return null;
+    const type = inferExpressionType(leaf, plan.typeOfReference);
     return fillConstant({ fill, isCount: leaf.name === "count", type });
   }
 
-  #ofWindows(leaf: Call, reads: GroupReads): Timeline {
+  #aggregateTimeline(leaf: Call, reads: GroupReads): Timeline {
     const resultsIn = async (span: TimeWindow): Promise<CallSeries> => {
       return (await this.#aggregate(span, reads))[this.#leaves.indexOf(leaf)] ?? emptySeries;
     };
@@ -148,7 +154,7 @@ export class SeamlessCalls {
     };
   }
 
-  #ofPoints(call: Call, { group, wanted }: GroupReads): Timeline {
+  #pointTimeline(call: Call, { group, wanted }: GroupReads): Timeline {
     const { slotOf, pacer } = this.#settings;
     const line: Timeline = {
       read: (span, take) => {
@@ -158,14 +164,14 @@ export class SeamlessCalls {
       mayHave: (span) => this.#mayHavePoints(group, span),
       reach: async (span) => span,
     };
-    return readOnceAround(line, wanted, this.#scope);
+    return cacheAroundSpan(line, wanted, this.#scope);
   }
 
-  async #mayHavePoints(group: Group, span: TimeWindow): Promise<boolean> {
+  async #mayHavePoints(group: ResultGroup, span: TimeWindow): Promise<boolean> {
     if (span.start >= span.end) return false;
     // Checking a subquery for points would cost as much as running it.
     if (this.#settings.plan.inputs.some(({ kind }) => kind === "rows")) return true;
-    return (await someFirstTime(group.streams, this.#boundsOf(span))) !== undefined;
+    return (await firstTimeOfAnyStream(group.streams, this.#boundsOf(span))) !== undefined;
   }
 
   #aggregate(span: TimeWindow, { group, windows }: GroupReads): Promise<readonly CallSeries[]> {
@@ -199,7 +205,7 @@ export class SeamlessCalls {
  * Returns the innermost per-window aggregate of a call, or undefined if the call reads raw points.
  */
 function leafOf(call: Call): Call | undefined {
-  if (memoryOf(call) === undefined) return call;
+  if (lookbackOf(call) === undefined) return call;
   const [inner] = call.args;
   return inner?.kind === "call" ? leafOf(inner) : undefined;
 }

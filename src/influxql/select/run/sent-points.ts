@@ -1,13 +1,13 @@
 /** Converts points to and from the plain data that a shard sends to a query. */
 import type { Column } from "../../../models/series/columns/column.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
-import type { SentPoints } from "../../point-shards.ts";
+import type { SerializedPoints } from "../../point-shards.ts";
 import type { Tags } from "../../select-data.ts";
-import { copyBinding, Points, selectRows } from "../plan/points.ts";
-import type { Binding } from "../plan/points.ts";
+import { bindingForCopies, Points, selectRows } from "../plan/points.ts";
+import type { SlotBinding } from "../plan/points.ts";
 
 /** Serializes all points of a batch, or only the given rows, which must be ascending. */
-export function sentPoints(points: Points, rows?: Uint32Array): SentPoints {
+export function serializePoints(points: Points, rows?: Uint32Array): SerializedPoints {
   const { startHour, offsets, binding } = points;
   const columns = binding.slots.map((_, slot) => {
     const column = points.column(slot);
@@ -17,8 +17,12 @@ export function sentPoints(points: Points, rows?: Uint32Array): SentPoints {
   return { startHour, offsets: picked ?? offsets, columns };
 }
 
-export function receivedPoints(sent: SentPoints, binding: Binding, tags: Tags): Points {
-  return new Points(new ReceivedBatch(sent), copyBinding(binding), tags);
+export function deserializePoints(
+  sent: SerializedPoints,
+  binding: SlotBinding,
+  tags: Tags,
+): Points {
+  return new Points(new ReceivedBatch(sent), bindingForCopies(binding), tags);
 }
 
 class ReceivedBatch implements PointBatch {
@@ -26,9 +30,9 @@ class ReceivedBatch implements PointBatch {
   readonly count: number;
   readonly firstOffset: number;
   readonly lastOffset: number;
-  readonly #sent: SentPoints;
+  readonly #sent: SerializedPoints;
 
-  constructor(sent: SentPoints) {
+  constructor(sent: SerializedPoints) {
     const { startHour, offsets } = sent;
     this.#sent = sent;
     this.startHour = startHour;

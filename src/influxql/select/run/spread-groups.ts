@@ -5,26 +5,26 @@
 import { must } from "../../../base/assert.ts";
 import { upperBound } from "../../../models/series/points/bounds.ts";
 import type {
-  AskedSeries,
+  RequestedSeries,
   PartialResult,
   PointShards,
   SeriesPage,
   SeriesSource,
-  SharedCall,
+  PushedDownCall,
 } from "../../point-shards.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
 import { windowCount } from "../compile/windows.ts";
-import type { Group, Stream } from "../plan/groups.ts";
-import { MadeList } from "../plan/list.ts";
+import type { ResultGroup, PointStream } from "../plan/groups.ts";
+import { LazyList } from "../plan/list.ts";
 import type { List } from "../plan/list.ts";
-import type { Pacer, PausedWork } from "../plan/pacer.ts";
+import type { Pacer, PausableWork } from "../plan/pacer.ts";
 import { callKey } from "../plan/plan.ts";
 import type { Points } from "../plan/points.ts";
 import { foldPoints } from "./fold-points.ts";
 import type { WindowScan } from "./fold-points.ts";
 import { ReadAhead } from "./read-ahead.ts";
-import type { ItemRange, WantedItem } from "./read-ahead.ts";
-import { receivedPoints } from "./sent-points.ts";
+import type { ItemRange, ReadAheadRequest } from "./read-ahead.ts";
+import { deserializePoints } from "./sent-points.ts";
 
 /** The target number of values per request, and the maximum number of streams or groups in one. */
 const PAGE_VALUES = 256 * 1024;
@@ -37,9 +37,9 @@ const BLOCK_POINTS = 1024;
 const GROWTH = 8;
 /** The assumed number of windows of a query without a lower time bound. */
 const GUESSED_WINDOWS = 1_000;
-const STREAMS_UNPAUSED = 1024;
+const STREAMS_PER_STEP = 1024;
 
-export interface SpreadSettings {
+export interface ShardedGroupsSettings {
   readonly shards: PointShards;
   readonly pacer: Pacer;
   readonly countPoints: (count: number) => void;
@@ -51,36 +51,46 @@ interface ShardPart {
   readonly places: readonly number[];
 }
 
-export class SpreadGroups {
-  readonly groups: List<Group>;
-  readonly #planned: List<Group>;
+export class ShardedGroups {
+  readonly groups: List<ResultGroup>;
+  readonly #planned: List<ResultGroup>;
   /** The number of each group's first stream, counted across all groups, followed by the total. */
   readonly #starts: Float64Array;
-  readonly #settings: SpreadSettings;
+  readonly #settings: ShardedGroupsSettings;
   readonly #pages: ReadAhead<SeriesPage | undefined>;
   readonly #parts: ReadAhead<readonly ShardPart[]>;
-  readonly #folds = new WeakMap<WindowScan, Omit<WantedItem<readonly ShardPart[]>, "group">>();
+  readonly #folds = new WeakMap<
+    WindowScan,
+    Omit<ReadAheadRequest<readonly ShardPart[]>, "group">
+  >();
 
-  private constructor(planned: List<Group>, starts: Float64Array, settings: SpreadSettings) {
+  private constructor(
+    planned: List<ResultGroup>,
+    starts: Float64Array,
+    settings: ShardedGroupsSettings,
+  ) {
     this.#planned = planned;
     this.#starts = starts;
     this.#settings = settings;
     this.#pages = new ReadAhead(starts.at(-1) ?? 0);
     this.#parts = new ReadAhead(planned.length);
-    this.groups = new MadeList(planned.length, (place) => this.#groupAt(place));
+    this.groups = new LazyList(planned.length, (place) => this.#groupAt(place));
   }
 
-  static *of(groups: List<Group>, settings: SpreadSettings): PausedWork<SpreadGroups> {
+  static *of(
+    groups: List<ResultGroup>,
+    settings: ShardedGroupsSettings,
+  ): PausableWork<ShardedGroups> {
     const starts = new Float64Array(groups.length + 1);
     for (let place = 0; place < groups.length; place++) {
       starts[place + 1] = (starts[place] ?? 0) + must(groups.at(place)).streams.length;
-      if (place % STREAMS_UNPAUSED === 0) yield;
+      if (place % STREAMS_PER_STEP === 0) yield;
     }
-    return new SpreadGroups(groups, starts, settings);
+    return new ShardedGroups(groups, starts, settings);
   }
 
   /** Works like foldStreams() on the shards. Returns undefined if a function needs all points. */
-  fold({ place = 0, streams }: Group, scan: WindowScan): Promise<void> | undefined {
+  fold({ place = 0, streams }: ResultGroup, scan: WindowScan): Promise<void> | undefined {
     const calls = scan.leaves.flatMap(({ shared }) => shared ?? []);
     if (calls.length < scan.leaves.length) return undefined;
     const wanted = this.#folds.get(scan) ?? this.#foldOf(scan, calls);
@@ -94,7 +104,7 @@ export class SpreadGroups {
     });
   }
 
-  #foldOf({ buckets: { options } }: WindowScan, calls: readonly SharedCall[]) {
+  #foldOf({ buckets: { options } }: WindowScan, calls: readonly PushedDownCall[]) {
     const { interval, bounds, hasStart } = options;
     const windows = interval && hasStart ? windowCount(interval, bounds.from, bounds.to) : 1;
     const values = 2 * calls.length * (interval && !hasStart ? GUESSED_WINDOWS : windows);
@@ -123,8 +133,8 @@ export class SpreadGroups {
     };
   }
 
-  *#groupsByShard({ from, to }: ItemRange): PausedWork<Map<number, AskedGroups>> {
-    const byShard = new Map<number, AskedGroups>();
+  *#groupsByShard({ from, to }: ItemRange): PausableWork<Map<number, RequestedGroups>> {
+    const byShard = new Map<number, RequestedGroups>();
     for (let group = from; group < to; group++) {
       let place = 0;
       for (const stream of must(this.#planned.at(group)).streams) {
@@ -135,27 +145,27 @@ export class SpreadGroups {
         asked.groups.set(group, own);
         own.series.push(asked.sources.asked(stream));
         own.places.push(place);
-        if (++place % STREAMS_UNPAUSED === 0) yield;
+        if (++place % STREAMS_PER_STEP === 0) yield;
       }
     }
     return byShard;
   }
 
-  #groupAt(place: number): Group {
+  #groupAt(place: number): ResultGroup {
     const { name, tags, streams: planned } = must(this.#planned.at(place));
     const group = { from: this.#starts[place] ?? 0, to: this.#starts[place + 1] ?? 0 };
-    const streams = new MadeList(planned.length, (at): Stream => {
+    const streams = new LazyList(planned.length, (at): PointStream => {
       const stream = must(planned.at(at));
       const { series, isUnordered, rowTies } = stream;
       if (series === undefined) return stream;
-      const read: Stream["read"] = (bounds) => this.#read(stream, bounds, { at, group });
+      const read: PointStream["read"] = (bounds) => this.#read(stream, bounds, { at, group });
       return { tags: stream.tags, isUnordered, rowTies, series, read };
     });
     return { name, tags, streams, place };
   }
 
   async *#read(
-    stream: Stream,
+    stream: PointStream,
     bounds: TimeBounds,
     { at, group }: { readonly at: number; readonly group: ItemRange },
   ): AsyncGenerator<Points> {
@@ -173,7 +183,7 @@ export class SpreadGroups {
         : await this.#pages.get(group.from + at, { kind: kindOf(bounds), group, pageItems, load });
     while (page !== undefined) {
       this.#settings.countPoints(Math.max(0, page.points));
-      for (const sent of page.sent) yield receivedPoints(sent, binding, stream.tags);
+      for (const sent of page.sent) yield deserializePoints(sent, binding, stream.tags);
       const { from, to, isAscending } = bounds;
       if (page.next === undefined || page.next < from || page.next > to) return;
       const rest = isAscending ? { from: page.next, to } : { from, to: page.next };
@@ -182,8 +192,8 @@ export class SpreadGroups {
     }
   }
 
-  #streamsIn({ from, to }: ItemRange): Stream[] {
-    const streams: Stream[] = [];
+  #streamsIn({ from, to }: ItemRange): PointStream[] {
+    const streams: PointStream[] = [];
     for (let place = upperBound(this.#starts, from) - 1; from + streams.length < to; place++) {
       const own = must(this.#planned.at(place)).streams;
       const start = this.#starts[place] ?? 0;
@@ -195,7 +205,7 @@ export class SpreadGroups {
 
   /** Fetches one page per stream from the shards. Streams of subquery rows get undefined. */
   async #scan(
-    streams: readonly Stream[],
+    streams: readonly PointStream[],
     wanted: { readonly bounds: TimeBounds; readonly pointsMax: number },
   ): Promise<(SeriesPage | undefined)[]> {
     const { shards } = this.#settings;
@@ -215,9 +225,9 @@ export class SpreadGroups {
 }
 
 /** The series requested from one shard, keyed by group index. */
-interface AskedGroups {
+interface RequestedGroups {
   readonly sources: Sources;
-  readonly groups: Map<number, { readonly series: AskedSeries[]; readonly places: number[] }>;
+  readonly groups: Map<number, { readonly series: RequestedSeries[]; readonly places: number[] }>;
 }
 
 /** Collects and numbers the distinct sources of one request. */
@@ -228,7 +238,7 @@ class Sources {
     return [...this.#places.keys()];
   }
 
-  asked({ series, tags }: Stream): AskedSeries {
+  asked({ series, tags }: PointStream): RequestedSeries {
     const { source, id, filter, binding } = must(series);
     const place = this.#places.get(source) ?? this.#places.size;
     this.#places.set(source, place);
@@ -238,9 +248,9 @@ class Sources {
 
 function* mergeParts(
   parts: readonly ShardPart[],
-  streams: List<Stream>,
+  streams: List<PointStream>,
   { buckets, leaves }: WindowScan,
-): PausedWork<void> {
+): PausableWork<void> {
   for (const { result } of parts) {
     const slots = result.starts?.map((start) => buckets.slotOf(start)) ?? buckets.order();
     let at = 0;
@@ -257,7 +267,7 @@ function* mergeParts(
   // Process the candidates in stream order, which breaks ties between equal points.
   for (const [place, sent] of chosen.sort(([a], [b]) => a - b)) {
     const { series, tags } = must(streams.at(place));
-    foldPoints(receivedPoints(sent, must(series).binding, tags), choosing);
+    foldPoints(deserializePoints(sent, must(series).binding, tags), choosing);
     yield;
   }
 }

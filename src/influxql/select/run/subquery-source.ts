@@ -6,16 +6,16 @@ import type { Column } from "../../../models/series/columns/column.ts";
 import { fieldType } from "../../../models/series/columns/field-type.ts";
 import type { PointBatch } from "../../../models/series/columns/series-scan.ts";
 import { HOUR_NS_BIG, windowStartOf } from "../../../models/series/catalog/series-time.ts";
-import { factsOf } from "../../functions/function-facts.ts";
+import { functionTraitsOf } from "../../functions/function-facts.ts";
 import type { Value } from "../../result.ts";
 import type { SourceColumns } from "../plan/expand.ts";
-import { strongerType } from "../compile/types.ts";
+import { higherPrecedenceType } from "../compile/types.ts";
 import { fieldName } from "../compile/column-names.ts";
 import type { RowGroup, RowSource } from "../plan/row-source.ts";
-import { selectedSlots, tieSlots } from "../plan/collect-slots.ts";
+import { selectedSlots, tieBreakSlots } from "../plan/collect-slots.ts";
 import type { List } from "../plan/list.ts";
 import { mapList } from "../plan/list.ts";
-import type { PausedWork } from "../plan/pacer.ts";
+import type { PausableWork } from "../plan/pacer.ts";
 import type { SelectPlan } from "../plan/plan.ts";
 import type { SelectRun } from "./run-select.ts";
 import type { TimeBounds } from "../compile/time-bounds.ts";
@@ -32,19 +32,20 @@ export class SubquerySource implements RowSource {
     for (const [i, field] of plan.fields.entries()) {
       const type = plan.types[i + 1] ?? "unknown";
       const name = fieldName(field);
-      if (type !== "unknown") fields.set(name, strongerType(type, fields.get(name) ?? "unknown"));
+      if (type !== "unknown")
+        fields.set(name, higherPrecedenceType(type, fields.get(name) ?? "unknown"));
     }
     this.columns = { fields, tags: new Set(plan.dimensions) };
     this.columnNames = plan.fields.map(fieldName);
     this.#run = run;
   }
 
-  *planGroups(): PausedWork<List<RowGroup>> {
+  *planGroups(): PausableWork<List<RowGroup>> {
     const run = this.#run;
     const { compiled, calls, types } = run.plan;
     const tieColumns = compiled.isRaw ? tieColumnsOf(run.plan) : undefined;
     const isOfSelectors =
-      calls.length > 0 && calls.every((call) => factsOf(call).kind === "selector");
+      calls.length > 0 && calls.every((call) => functionTraitsOf(call).kind === "selector");
     const isUnordered = isOfSelectors && compiled.interval === undefined;
     return mapList(yield* run.planGroups(), (group) => ({
       name: group.name,
@@ -61,7 +62,7 @@ export class SubquerySource implements RowSource {
 /** Returns the subquery's tie-breaking columns, under the names that the outer query sees. */
 function tieColumnsOf(plan: SelectPlan): string[] {
   const slots = selectedSlots(plan);
-  return tieSlots(plan, slots).flatMap((slot) => {
+  return tieBreakSlots(plan, slots).flatMap((slot) => {
     const name = slots[slot]?.name;
     const field = plan.fields.find(({ expression }) => {
       return expression.kind === "reference" && expression.name === name;

@@ -7,14 +7,14 @@
  * Spans consist of whole windows.
  */
 import type { FieldValue } from "../../functions/point-function.ts";
-import { longestNs, windowOf } from "../compile/windows.ts";
+import { maxWindowLengthNs, windowOf } from "../compile/windows.ts";
 import type { TimeInterval, TimeWindow } from "../compile/windows.ts";
 import type { Pacer } from "../plan/pacer.ts";
 import type { Points } from "../plan/points.ts";
 
 /** The factor by which the range grows in each round of the search for a neighboring value. */
 const GROWTH = 4n;
-/** The maximum numbers of windows and of values that readOnceAround() caches. */
+/** The maximum numbers of windows and of values that cacheAroundSpan() caches. */
 const AROUND_WINDOWS_MAX = 4n;
 const AROUND_VALUES_MAX = 10_000;
 
@@ -44,7 +44,7 @@ export interface TimelineScope {
   readonly pacer: Pacer;
 }
 
-export interface Neighbours {
+export interface NeighborSearch {
   /** The window boundary from which to search. */
   readonly edge: bigint;
   /** The number of distinct times to find. All values with the same time are returned together. */
@@ -56,15 +56,15 @@ export interface Neighbours {
  */
 export async function valuesBefore(
   line: Timeline,
-  { edge, count }: Neighbours,
+  { edge, count }: NeighborSearch,
   scope: TimelineScope,
 ): Promise<TimedValue[]> {
   let found: TimedValue[][] = [];
   let end = edge;
   for (let length = firstLength(count, scope); found.length < count; length *= GROWTH) {
-    const floor = borderBefore((found[0]?.[0]?.time ?? edge) - scope.gapNs, scope);
+    const floor = clampedWindowStart((found[0]?.[0]?.time ?? edge) - scope.gapNs, scope);
     if (end <= floor) break;
-    const start = borderBefore(end - length > floor ? end - length : floor, scope);
+    const start = clampedWindowStart(end - length > floor ? end - length : floor, scope);
     const part: TimedValue[][] = [];
     await line.read({ start, end }, (value) => {
       addByTime(part, value);
@@ -80,15 +80,15 @@ export async function valuesBefore(
 /** Returns the first values at or after `edge`. The search stops at a gap over the maximum. */
 export async function valuesAfter(
   line: Timeline,
-  { edge, count }: Neighbours,
+  { edge, count }: NeighborSearch,
   scope: TimelineScope,
 ): Promise<TimedValue[]> {
   const found: TimedValue[][] = [];
   let start = edge;
   for (let length = firstLength(count, scope); found.length < count; length *= GROWTH) {
-    const top = borderAfter((found.at(-1)?.[0]?.time ?? edge) + scope.gapNs, scope);
+    const top = clampedWindowEnd((found.at(-1)?.[0]?.time ?? edge) + scope.gapNs, scope);
     if (start >= top) break;
-    const end = borderAfter((start + length < top ? start + length : top) - 1n, scope);
+    const end = clampedWindowEnd((start + length < top ? start + length : top) - 1n, scope);
     const before = found.length;
     await line.read({ start, end }, (value) => {
       addByTime(found, value);
@@ -104,9 +104,12 @@ export async function valuesAfter(
  * Wraps a timeline so that a short span and its adjacent windows are fetched in one read. With many
  * small series, the number of reads dominates the cost.
  */
-export function readOnceAround(line: Timeline, span: TimeWindow, scope: TimelineScope): Timeline {
-  if (span.end - span.start > AROUND_WINDOWS_MAX * longestNs(scope.interval)) return line;
-  const around = { start: borderBefore(span.start - 1n, scope), end: borderAfter(span.end, scope) };
+export function cacheAroundSpan(line: Timeline, span: TimeWindow, scope: TimelineScope): Timeline {
+  if (span.end - span.start > AROUND_WINDOWS_MAX * maxWindowLengthNs(scope.interval)) return line;
+  const around = {
+    start: clampedWindowStart(span.start - 1n, scope),
+    end: clampedWindowEnd(span.end, scope),
+  };
   const readAround = async (): Promise<readonly TimedValue[] | undefined> => {
     const values: TimedValue[] = [];
     await line.read(around, (value) => values.length <= AROUND_VALUES_MAX && values.push(value));
@@ -132,22 +135,22 @@ export function readOnceAround(line: Timeline, span: TimeWindow, scope: Timeline
 }
 
 /** Returns the start of the window that contains `time`, but no earlier than the query's range. */
-export function borderBefore(time: bigint, { interval, range }: TimelineScope): bigint {
+export function clampedWindowStart(time: bigint, { interval, range }: TimelineScope): bigint {
   return time <= range.start ? range.start : windowOf(interval, time).start;
 }
 
 /** Returns the end of the window that contains `time`, but no later than the query's range. */
-export function borderAfter(time: bigint, { interval, range }: TimelineScope): bigint {
+export function clampedWindowEnd(time: bigint, { interval, range }: TimelineScope): bigint {
   return time >= range.end ? range.end : windowOf(interval, time).end;
 }
 
-export function spanOfBoth(a: TimeWindow, b: TimeWindow): TimeWindow {
+export function enclosingSpan(a: TimeWindow, b: TimeWindow): TimeWindow {
   return { start: a.start < b.start ? a.start : b.start, end: a.end > b.end ? a.end : b.end };
 }
 
 /** Returns the initial search length, which suffices if every window has a value. */
 function firstLength(count: number, { interval }: TimelineScope): bigint {
-  return BigInt(count) * longestNs(interval);
+  return BigInt(count) * maxWindowLengthNs(interval);
 }
 
 function addByTime(times: TimedValue[][], value: TimedValue): void {

@@ -1,24 +1,24 @@
 /** Builds the timeline (timeline.ts) of a point function such as difference() or integral(). */
-import type { FunctionMemory } from "../../functions/function-memory.ts";
+import type { FunctionLookback } from "../../functions/function-memory.ts";
 import type { EmitPoint, PointFunction } from "../../functions/point-function.ts";
-import { periodOf } from "../../seams.ts";
+import { restartPeriodOf } from "../../seams.ts";
 import { windowOf } from "../compile/windows.ts";
 import type { TimeWindow } from "../compile/windows.ts";
-import { finishWork } from "../plan/pacer.ts";
-import { borderAfter, borderBefore, valuesAfter, valuesBefore } from "./timeline.ts";
+import { runWithoutPausing } from "../plan/pacer.ts";
+import { clampedWindowEnd, clampedWindowStart, valuesAfter, valuesBefore } from "./timeline.ts";
 import type { TimedValue, Timeline, TimelineScope } from "./timeline.ts";
 
-export interface TimelineFunction extends FunctionMemory {
+export interface TimelineFunction extends FunctionLookback {
   readonly make: () => PointFunction;
 }
 
-export function transformed(
+export function transformTimeline(
   input: Timeline,
   { make, before: count, looksAhead, isEndless, spansGaps }: TimelineFunction,
   scope: TimelineScope,
 ): Timeline {
   const compute = async (span: TimeWindow, emit: EmitPoint): Promise<void> => {
-    const { push, end } = anewAfterGaps(make, emit, scope.gapNs);
+    const { push, end } = restartAfterGaps(make, emit, scope.gapNs);
     (await valuesBefore(input, { edge: span.start, count }, scope)).forEach(push);
     await input.read(span, push);
     if (looksAhead) (await valuesAfter(input, { edge: span.end, count: 1 }, scope)).forEach(push);
@@ -40,11 +40,11 @@ export function transformed(
     reach: async (span) => {
       const { start, end } = await input.reach(span);
       const last = (await valuesAfter(input, { edge: end, count }, scope)).at(-1);
-      const to = last === undefined ? end : borderAfter(last.time, scope);
+      const to = last === undefined ? end : clampedWindowEnd(last.time, scope);
       const [first] = looksAhead ? await valuesBefore(input, { edge: start, count }, scope) : [];
       return {
-        start: first === undefined ? start : borderBefore(first.time, scope),
-        end: isEndless ? periodAt(borderBefore(to - 1n, scope), scope).end : to,
+        start: first === undefined ? start : clampedWindowStart(first.time, scope),
+        end: isEndless ? periodAt(clampedWindowStart(to - 1n, scope), scope).end : to,
       };
     },
   };
@@ -54,12 +54,13 @@ export function transformed(
  * Returns the span of all windows that start in the same restart period as the window at `time`.
  */
 function periodAt(time: bigint, scope: TimelineScope): TimeWindow {
-  const { start, end } = windowOf(periodOf(scope.interval), time);
-  const first = start <= scope.range.start ? scope.range.start : borderAfter(start - 1n, scope);
-  return { start: first, end: borderAfter(end - 1n, scope) };
+  const { start, end } = windowOf(restartPeriodOf(scope.interval), time);
+  const first =
+    start <= scope.range.start ? scope.range.start : clampedWindowEnd(start - 1n, scope);
+  return { start: first, end: clampedWindowEnd(end - 1n, scope) };
 }
 
-function anewAfterGaps(
+function restartAfterGaps(
   make: () => PointFunction,
   emit: EmitPoint,
   gapNs: bigint,
@@ -68,7 +69,7 @@ function anewAfterGaps(
   let last: bigint | undefined;
   const end = (): void => {
     const rest = made.end?.(emit);
-    if (rest !== undefined) finishWork(rest);
+    if (rest !== undefined) runWithoutPausing(rest);
   };
   const push = ({ time, value }: TimedValue): void => {
     if (last !== undefined && time - last > gapNs) {

@@ -28,7 +28,7 @@ export const databasePrefix: Key = catalogPrefix + keyU8(1);
 export const measurementPrefix: Key = catalogPrefix + keyU8(2);
 export const fieldPrefix: Key = catalogPrefix + keyU8(3);
 
-export interface Counters {
+export interface CatalogCounters {
   readonly database: number;
   readonly policy: number;
   readonly measurement: number;
@@ -86,11 +86,11 @@ export function measurementKey(databaseId: number, name: string): Key {
 }
 
 export function fieldKey(measurementId: number, fieldId: number): Key {
-  return fieldsOf(measurementId) + keyU16(fieldId);
+  return measurementFieldsPrefix(measurementId) + keyU16(fieldId);
 }
 
 /** Returns the key prefix of a measurement's field rows. */
-export function fieldsOf(measurementId: number): Key {
+export function measurementFieldsPrefix(measurementId: number): Key {
   return fieldPrefix + keyU32(measurementId);
 }
 

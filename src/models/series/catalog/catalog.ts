@@ -10,14 +10,14 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { readKeyU16, readKeyU32 } from "../../../base/key.ts";
-import type { Counters, DatabaseRow, FieldRow, MeasurementRow } from "./catalog-rows.ts";
+import type { CatalogCounters, DatabaseRow, FieldRow, MeasurementRow } from "./catalog-rows.ts";
 import {
   countersKey,
   databaseKey,
   databasePrefix,
   fieldKey,
   fieldPrefix,
-  fieldsOf,
+  measurementFieldsPrefix,
   jsonBytes,
   measurementKey,
   measurementPrefix,
@@ -37,15 +37,15 @@ import {
   policyOfRow,
   rowOfPolicy,
 } from "./retention-policy.ts";
-import type { WindowPlace } from "./rows.ts";
+import type { WindowId } from "./rows.ts";
 import { databaseNotFound, policyNotFound, seriesError } from "./series-error.ts";
 import {
-  forgetFields,
-  groupsBetween,
-  keepsGroups,
-  makeOldGroups,
-  removeGroup,
-  removeGroupsOf,
+  removeGroupFieldIds,
+  shardGroupsBetween,
+  hasShardGroups,
+  createLegacyShardGroups,
+  removeShardGroup,
+  removePolicyShardGroups,
 } from "./shard-groups.ts";
 import { HOUR_S } from "./series-time.ts";
 
@@ -165,11 +165,11 @@ export class Catalog implements DerivedState {
     const database = this.#databases.get(name);
     if (database === undefined) return undefined;
     for (const measurement of this.measurements(database)) this.#removeRows(tx, measurement);
-    for (const { id } of database.policies) removeGroupsOf(tx, id);
+    for (const { id } of database.policies) removePolicyShardGroups(tx, id);
     tx.delete(databaseKey(name));
     this.#databases.delete(name);
     tx.onUndone(() => this.#databases.set(name, database));
-    this.#void(tx);
+    this.#invalidateCachedIds(tx);
     return database;
   }
 
@@ -185,7 +185,7 @@ export class Catalog implements DerivedState {
     this.#databases.delete(name);
     tx.onUndone(() => this.#databases.set(name, database));
     this.#putDatabase(tx, { ...database, name: newName });
-    this.#void(tx);
+    this.#invalidateCachedIds(tx);
   }
 
   /** Implements CREATE RETENTION POLICY. Does nothing if an identical policy exists. */
@@ -266,8 +266,8 @@ export class Catalog implements DerivedState {
       ...database,
       policies: database.policies.filter(({ id }) => id !== policy.id),
     });
-    removeGroupsOf(tx, policy.id);
-    this.#void(tx);
+    removePolicyShardGroups(tx, policy.id);
+    this.#invalidateCachedIds(tx);
     return policy;
   }
 
@@ -281,25 +281,25 @@ export class Catalog implements DerivedState {
     const { id, databaseId } = measurement;
     for (const database of this.#databases.values()) {
       if (database.id !== databaseId) continue;
-      for (const policy of database.policies) forgetFields(tx, policy.id, id);
+      for (const policy of database.policies) removeGroupFieldIds(tx, policy.id, id);
     }
     this.#removeRows(tx, measurement);
   }
 
   #removeRows(tx: Transaction, measurement: Measurement): void {
     tx.delete(measurementKey(measurement.databaseId, measurement.name));
-    const fields = fieldsOf(measurement.id);
+    const fields = measurementFieldsPrefix(measurement.id);
     tx.deleteRange(fields, prefixEnd(fields));
     this.#forget(measurement);
     tx.onUndone(() => this.#remember(measurement));
-    this.#void(tx);
+    this.#invalidateCachedIds(tx);
   }
 
   /**
    * Creates shard groups for the existing windows, if this is the first write of a release that
    * records shard groups.
    */
-  beginGroups(tx: Transaction, windows: () => readonly WindowPlace[]): void {
+  beginGroups(tx: Transaction, windows: () => readonly WindowId[]): void {
     const bytes = this.#hasGroups ? undefined : tx.get(countersKey);
     if (bytes === undefined) return;
     const policies = new Map<number, RetentionPolicy>();
@@ -310,29 +310,29 @@ export class Catalog implements DerivedState {
       const policy = policies.get(window.policyId);
       return policy === undefined ? [] : [{ ...window, windowHours: policy.windowHours }];
     });
-    makeOldGroups(tx, old);
-    tx.put(countersKey, jsonBytes({ ...readJson<Counters>(bytes), hasGroups: true }));
+    createLegacyShardGroups(tx, old);
+    tx.put(countersKey, jsonBytes({ ...readJson<CatalogCounters>(bytes), hasGroups: true }));
     this.#hasGroups = true;
     tx.onUndone(() => (this.#hasGroups = false));
-    this.#void(tx);
+    this.#invalidateCachedIds(tx);
   }
 
   /** Removes the shard groups that overlap a deleted window and no remaining window. */
   removeEmptyGroups(
     tx: Transaction,
     { id, windowHours }: RetentionPolicy,
-    what: { readonly gone: WindowPlace; readonly left: readonly WindowPlace[] },
+    what: { readonly gone: WindowId; readonly left: readonly WindowId[] },
   ): void {
     const from = what.gone.startHour * HOUR_S;
     const length = windowHours * HOUR_S;
-    const groups = [...groupsBetween(tx, id, { from, to: from + length - 1 })];
+    const groups = [...shardGroupsBetween(tx, id, { from, to: from + length - 1 })];
     for (const group of groups) {
       const isUsed = what.left.some(({ startHour }) => {
         return startHour * HOUR_S < group.to && startHour * HOUR_S + length > group.from;
       });
-      if (!isUsed) removeGroup(tx, group);
+      if (!isUsed) removeShardGroup(tx, group);
     }
-    this.#void(tx);
+    this.#invalidateCachedIds(tx);
   }
 
   /**
@@ -348,7 +348,13 @@ export class Catalog implements DerivedState {
     if (id >= FIELDS_MAX) {
       throw seriesError("TOO_LARGE", `fields of a measurement must be at most ${FIELDS_MAX}`);
     }
-    const field: Field = { ...aboutOf(measurement.field(name)), id, name, type, isGrouped: true };
+    const field: Field = {
+      ...descriptionOf(measurement.field(name)),
+      id,
+      name,
+      type,
+      isGrouped: true,
+    };
     putField(tx, measurement, field);
     measurement.setField(field);
     tx.onUndone(() => {
@@ -375,7 +381,7 @@ export class Catalog implements DerivedState {
     tx.onUndone(() => rename(before));
     tx.delete(measurementKey(databaseId, before));
     putMeasurement(tx, measurement);
-    this.#void(tx);
+    this.#invalidateCachedIds(tx);
   }
 
   /**
@@ -395,7 +401,7 @@ export class Catalog implements DerivedState {
     measurement.setField(set);
     tx.onUndone(() => measurement.setField(form));
     putField(tx, measurement, set);
-    this.#void(tx);
+    this.#invalidateCachedIds(tx);
   }
 
   /** Renames a field. Throws if the measurement already has a field with the new name. */
@@ -411,12 +417,12 @@ export class Catalog implements DerivedState {
     measurement.renameField(field.name, name);
     tx.onUndone(() => measurement.renameField(name, field.name));
     for (const form of measurement.formsOf(name)) putField(tx, measurement, form);
-    this.#void(tx);
+    this.#invalidateCachedIds(tx);
   }
 
   /** Hides all type variants of a field and returns their ids. The caller removes the values. */
   dropField(tx: Transaction, measurement: Measurement, name: string): number[] {
-    this.#void(tx);
+    this.#invalidateCachedIds(tx);
     return measurement.formsOf(name).map((form) => {
       const dropped: Field = { ...form, isDropped: true };
       measurement.setField(dropped);
@@ -434,7 +440,7 @@ export class Catalog implements DerivedState {
       measurement.pending = before;
     });
     putMeasurement(tx, measurement);
-    this.#void(tx);
+    this.#invalidateCachedIds(tx);
   }
 
   /** Sets the unit and description of a measurement. */
@@ -466,7 +472,7 @@ export class Catalog implements DerivedState {
   /** Reloads the in-memory catalog from its rows. */
   rebuild(view: ReadView): void {
     this.#generation++;
-    this.#hasGroups = keepsGroups(view);
+    this.#hasGroups = hasShardGroups(view);
     this.#databases.clear();
     this.#measurements.clear();
     this.#measurementsById.clear();
@@ -539,7 +545,7 @@ export class Catalog implements DerivedState {
   }
 
   /** Invalidates cached ids now, and again if the operation is undone. */
-  #void(tx: Transaction): void {
+  #invalidateCachedIds(tx: Transaction): void {
     this.#generation++;
     tx.onUndone(() => this.#generation++);
   }
@@ -558,12 +564,14 @@ function policyConflict(): Error {
 function takeId(tx: Transaction, what: "database" | "policy" | "measurement"): number {
   const bytes = tx.get(countersKey);
   const counters =
-    bytes === undefined ? { database: 1, policy: 1, measurement: 1 } : readJson<Counters>(bytes);
+    bytes === undefined
+      ? { database: 1, policy: 1, measurement: 1 }
+      : readJson<CatalogCounters>(bytes);
   tx.put(countersKey, jsonBytes({ ...counters, [what]: counters[what] + 1 }));
   return counters[what];
 }
 
-function aboutOf(field: Description | undefined): Description {
+function descriptionOf(field: Description | undefined): Description {
   const { unit, description } = field ?? {};
   return {
     ...(unit === undefined ? {} : { unit }),

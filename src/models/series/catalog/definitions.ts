@@ -29,7 +29,7 @@ export const DEFINITIONS_MAX = 10_000;
 const NAME_BYTES_MAX = 255;
 
 /** A definition together with its database and name. */
-export interface Defined<T> {
+export interface NamedDefinition<T> {
   readonly databaseId: number;
   readonly name: string;
   readonly content: T;
@@ -72,7 +72,7 @@ export class Definitions<T extends object> implements DerivedState {
   }
 
   /** Returns the definitions of one database, or of all databases, in creation order. */
-  list(databaseId?: number): readonly Defined<T>[] {
+  list(databaseId?: number): readonly NamedDefinition<T>[] {
     return [...this.#rows.values()]
       .filter((row) => databaseId === undefined || row.databaseId === databaseId)
       .toSorted((a, b) => a.order - b.order);
@@ -83,10 +83,10 @@ export class Definitions<T extends object> implements DerivedState {
   }
 
   /** Adds or replaces a definition. */
-  put(tx: Transaction, { databaseId, name, content }: Defined<T>): void {
+  put(tx: Transaction, { databaseId, name, content }: NamedDefinition<T>): void {
     const key = this.#key(databaseId, name);
     const before = this.#rows.get(key);
-    if (before === undefined) this.#checkRoom(name);
+    if (before === undefined) this.#checkLimits(name);
     const order = before?.order ?? ++this.#lastOrder;
     const row: Row<T> = { order, name, content };
     tx.put(key, jsonBytes(row));
@@ -118,7 +118,7 @@ export class Definitions<T extends object> implements DerivedState {
     else this.#rows.set(key, before);
   }
 
-  #checkRoom(name: string): void {
+  #checkLimits(name: string): void {
     if (name === "") throw seriesError("INVALID_ARGUMENT", "invalid name");
     if (Buffer.byteLength(name) > NAME_BYTES_MAX) {
       throw seriesError("INVALID_ARGUMENT", "name too long");

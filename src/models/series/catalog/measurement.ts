@@ -35,9 +35,9 @@ export interface Field extends Description {
 /** A change to all points of a measurement that is in progress. It resumes after a restart. */
 export type PendingChange =
   | { readonly kind: "drop field"; readonly fieldIds: readonly number[] }
-  | ({ readonly kind: "rename value" } & ValueRename);
+  | ({ readonly kind: "rename value" } & TagValueRename);
 
-export interface ValueRename {
+export interface TagValueRename {
   readonly tag: string;
   readonly from: string;
   /** The new tag value, or "" to remove the tag. */
@@ -57,7 +57,7 @@ export class Measurement {
   /** The newest variant of each field, keyed by name. */
   readonly #byName = new Map<string, Field>();
   /** The variants, newest first, of each field that has more than one. */
-  readonly #forms = new Map<string, readonly Field[]>();
+  readonly #variants = new Map<string, readonly Field[]>();
 
   constructor(place: { id: number; databaseId: number; name: string }, about: Description) {
     this.id = place.id;
@@ -79,12 +79,12 @@ export class Measurement {
   /** Returns all type variants of a field, newest first. */
   formsOf(name: string): readonly Field[] {
     const only = this.#byName.get(name);
-    return this.#forms.get(name) ?? (only === undefined ? [] : [only]);
+    return this.#variants.get(name) ?? (only === undefined ? [] : [only]);
   }
 
   /** The newest variant of each field, in creation order. */
   get newestFields(): readonly Field[] {
-    if (this.#forms.size === 0 && !this.#hasDropped) return this.#byId;
+    if (this.#variants.size === 0 && !this.#hasDropped) return this.#byId;
     return this.#byId.filter((field) => this.#byName.get(field.name) === field);
   }
 
@@ -95,16 +95,16 @@ export class Measurement {
     if (field.isDropped === true) {
       this.#hasDropped = true;
       const left = this.formsOf(field.name).filter(({ id }) => id !== field.id);
-      return this.#setForms(field.name, left);
+      return this.#setVariants(field.name, left);
     }
     const newest = this.#byName.get(field.name);
-    const isOnly = newest?.id === field.id && !this.#forms.has(field.name);
+    const isOnly = newest?.id === field.id && !this.#variants.has(field.name);
     if (newest === undefined || isOnly) {
       this.#byName.set(field.name, field);
       return;
     }
     const others = this.formsOf(field.name).filter(({ id }) => id !== field.id);
-    this.#setForms(
+    this.#setVariants(
       field.name,
       [field, ...others].toSorted((a, b) => b.id - a.id),
     );
@@ -113,7 +113,7 @@ export class Measurement {
   /** Renames a field. The new name must be unused. Only the catalog calls this. */
   renameField(name: string, newName: string): void {
     const forms = this.formsOf(name);
-    this.#setForms(name, []);
+    this.#setVariants(name, []);
     for (const form of forms) this.setField({ ...form, name: newName });
   }
 
@@ -121,17 +121,17 @@ export class Measurement {
   dropNewestField(): void {
     const field = this.#byId.pop();
     if (field === undefined) return;
-    this.#setForms(
+    this.#setVariants(
       field.name,
       this.formsOf(field.name).filter(({ id }) => id !== field.id),
     );
   }
 
-  #setForms(name: string, forms: readonly Field[]): void {
+  #setVariants(name: string, forms: readonly Field[]): void {
     const [newest] = forms;
     if (newest === undefined) this.#byName.delete(name);
     else this.#byName.set(name, newest);
-    if (forms.length > 1) this.#forms.set(name, forms);
-    else this.#forms.delete(name);
+    if (forms.length > 1) this.#variants.set(name, forms);
+    else this.#variants.delete(name);
   }
 }

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { precisionOf, timeOfMs, timeOfText } from "./precision.ts";
+import { precisionOf, pointTimeFromMs, parsePointTime } from "./precision.ts";
 
-test("timeOfText reads every precision, before 1970 too", () => {
+test("parsePointTime reads every precision, before 1970 too", () => {
   const cases = [
     ["1", "n", 0, 1],
     ["-1", "n", -1, 999_999_999],
@@ -16,11 +16,11 @@ test("timeOfText reads every precision, before 1970 too", () => {
     ["-9223372036854775806", "n", -9_223_372_037, 145_224_194],
   ] as const;
   for (const [text, unit, seconds, nanos] of cases) {
-    assert.deepEqual(timeOfText(text, precisionOf(unit)), { seconds, nanos }, text);
+    assert.deepEqual(parsePointTime(text, precisionOf(unit)), { seconds, nanos }, text);
   }
 });
 
-test("timeOfText rejects invalid timestamps with the messages of InfluxDB 1.x", () => {
+test("parsePointTime rejects invalid timestamps with the messages of InfluxDB 1.x", () => {
   const outside = "time outside range -9223372036854775806 - 9223372036854775806";
   const parse = 'strconv.ParseInt: parsing "';
   const cases = [
@@ -32,12 +32,12 @@ test("timeOfText rejects invalid timestamps with the messages of InfluxDB 1.x", 
     ["9223372036854775807", "h", outside],
   ] as const;
   for (const [text, unit, message] of cases) {
-    assert.throws(() => timeOfText(text, precisionOf(unit)), { message });
+    assert.throws(() => parsePointTime(text, precisionOf(unit)), { message });
   }
 });
 
-test("timeOfMs rounds down to whole units", () => {
-  assert.deepEqual(timeOfMs(90_123, precisionOf("n")), { seconds: 90, nanos: 123_000_000 });
-  assert.deepEqual(timeOfMs(90_123, precisionOf("s")), { seconds: 90, nanos: 0 });
-  assert.deepEqual(timeOfMs(90_123, precisionOf("m")), { seconds: 60, nanos: 0 });
+test("pointTimeFromMs rounds down to whole units", () => {
+  assert.deepEqual(pointTimeFromMs(90_123, precisionOf("n")), { seconds: 90, nanos: 123_000_000 });
+  assert.deepEqual(pointTimeFromMs(90_123, precisionOf("s")), { seconds: 90, nanos: 0 });
+  assert.deepEqual(pointTimeFromMs(90_123, precisionOf("m")), { seconds: 60, nanos: 0 });
 });

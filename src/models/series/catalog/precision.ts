@@ -13,7 +13,7 @@ export interface Precision {
    */
   readonly nanosEach: number;
   readonly secondsEach: number;
-  /** Whether precisionBySize() infers the unit of each timestamp. */
+  /** Whether inferPrecision() infers the unit of each timestamp. */
   readonly isAuto?: boolean;
 }
 
@@ -59,7 +59,7 @@ const FIVE = 0x35;
  * Infers a timestamp's precision as InfluxDB 3 does: seconds below 5e9, ms below 5e12, µs below
  * 5e15. `first` is the character code of the first nonzero digit.
  */
-export function precisionBySize(digits: number, first: number): Precision {
+export function inferPrecision(digits: number, first: number): Precision {
   const beyondSeconds = digits + (first >= FIVE ? 1 : 0) - 10;
   return bySize[Math.max(0, Math.ceil(beyondSeconds / 3))] ?? nanosecondPrecision;
 }
@@ -80,17 +80,17 @@ const INTEGER_DIGITS_MAX = 19;
  * Parses a timestamp. The caller ensures that the text has only an optional minus sign and digits.
  * Errors match InfluxDB 1.x.
  */
-export function timeOfText(text: string, precision: Precision): PointTime {
+export function parsePointTime(text: string, precision: Precision): PointTime {
   const digits = text.replace(/^-?0*/, "");
   if (!/\d/.test(text)) throw parseFault(text, "invalid syntax");
   const value = digits.length > INTEGER_DIGITS_MAX ? INT64_MAX + 1n : BigInt(text);
   if (!isInt64(value)) throw parseFault(text, "value out of range");
-  if (precision.isAuto !== true) return timeOfCount(value, precision);
-  return timeOfCount(value, precisionBySize(digits.length, digits.charCodeAt(0)));
+  if (precision.isAuto !== true) return pointTimeFromUnits(value, precision);
+  return pointTimeFromUnits(value, inferPrecision(digits.length, digits.charCodeAt(0)));
 }
 
 /** Converts a number of units since 1970 to a time. Throws if the time is out of range. */
-export function timeOfCount(count: bigint, { ns }: Precision): PointTime {
+export function pointTimeFromUnits(count: bigint, { ns }: Precision): PointTime {
   const time = count * ns;
   if (time < TIME_MIN || time > TIME_MAX) {
     throw seriesError("OUT_OF_RANGE", `time outside range ${TIME_MIN} - ${TIME_MAX}`);
@@ -100,7 +100,7 @@ export function timeOfCount(count: bigint, { ns }: Precision): PointTime {
 }
 
 /** Converts milliseconds since 1970 to a time, rounded down to the precision. */
-export function timeOfMs(ms: number, { digits, secondsEach }: Precision): PointTime {
+export function pointTimeFromMs(ms: number, { digits, secondsEach }: Precision): PointTime {
   const seconds = Math.floor(ms / 1000 / secondsEach) * secondsEach;
   return { seconds, nanos: digits === 0 ? 0 : (ms - Math.floor(ms / 1000) * 1000) * 1e6 };
 }

@@ -1,9 +1,13 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { expiryOf, graceAfter, RETENTION_GRACE_NS as day } from "./retention-grace.ts";
+import {
+  windowExpiryTime,
+  gracePeriodAfterChange,
+  RETENTION_GRACE_NS as day,
+} from "./retention-grace.ts";
 import { HOUR_NS_BIG as hour } from "./series-time.ts";
 
-test("graceAfter() starts a grace period on shortening, and ends it on restoring", () => {
+test("gracePeriodAfterChange() starts a grace period on shortening, and ends it on restoring", () => {
   const forEver = { duration: 0n };
   const shortened = { duration: hour, grace: { duration: 0n, until: 9n + day } };
   const cases = [
@@ -21,18 +25,18 @@ test("graceAfter() starts a grace period on shortening, and ends it on restoring
     [{ duration: hour, grace: { duration: 0n, until: 10n } }, 2n * hour, undefined],
   ] as const;
   for (const [policy, duration, grace] of cases) {
-    assert.deepEqual(graceAfter(policy, duration, 10n), grace);
+    assert.deepEqual(gracePeriodAfterChange(policy, duration, 10n), grace);
   }
 });
 
-test("expiryOf() uses the previous duration until the grace period ends", () => {
+test("windowExpiryTime() uses the previous duration until the grace period ends", () => {
   const until = 100n * hour;
   const duration = hour;
   const grace = { duration: 10n * hour, until };
-  assert.equal(expiryOf({ duration: 0n }, hour), undefined);
-  assert.equal(expiryOf({ duration }, 5n * hour), 6n * hour);
-  assert.equal(expiryOf({ duration, grace }, 5n * hour), 15n * hour);
-  assert.equal(expiryOf({ duration, grace }, 95n * hour), until);
-  assert.equal(expiryOf({ duration, grace }, 200n * hour), 201n * hour);
-  assert.equal(expiryOf({ duration, grace: { duration: 0n, until } }, 0n), until);
+  assert.equal(windowExpiryTime({ duration: 0n }, hour), undefined);
+  assert.equal(windowExpiryTime({ duration }, 5n * hour), 6n * hour);
+  assert.equal(windowExpiryTime({ duration, grace }, 5n * hour), 15n * hour);
+  assert.equal(windowExpiryTime({ duration, grace }, 95n * hour), until);
+  assert.equal(windowExpiryTime({ duration, grace }, 200n * hour), 201n * hour);
+  assert.equal(windowExpiryTime({ duration, grace: { duration: 0n, until } }, 0n), until);
 });

@@ -13,15 +13,15 @@ export interface RetentionGrace {
   readonly until: bigint;
 }
 
-export interface KeptPolicy {
+export interface RetentionWithGrace {
   /** The retention duration in nanoseconds, or 0 for unlimited. */
   readonly duration: bigint;
   readonly grace?: RetentionGrace | undefined;
 }
 
 /** Returns the grace period after a change of duration, or undefined if none is needed. */
-export function graceAfter(
-  { duration: before, grace }: KeptPolicy,
+export function gracePeriodAfterChange(
+  { duration: before, grace }: RetentionWithGrace,
   duration: bigint,
   now: bigint,
 ): RetentionGrace | undefined {
@@ -34,7 +34,10 @@ export function graceAfter(
 }
 
 /** Returns when the window that ends at `end` expires, or undefined if it never does. */
-export function expiryOf({ duration, grace }: KeptPolicy, end: bigint): bigint | undefined {
+export function windowExpiryTime(
+  { duration, grace }: RetentionWithGrace,
+  end: bigint,
+): bigint | undefined {
   if (duration === 0n) return undefined;
   const expiry = end + duration;
   if (grace === undefined || grace.until <= expiry) return expiry;

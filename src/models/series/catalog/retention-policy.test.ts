@@ -6,7 +6,7 @@ import {
   newPolicy,
   policyOfRow,
   rowOfPolicy,
-  wholeFrom,
+  dataCompleteFrom,
 } from "./retention-policy.ts";
 import { HOUR_NS_BIG as hour, TIME_MIN } from "./series-time.ts";
 
@@ -39,7 +39,7 @@ test("a policy of an older release is assumed to have removed all expired window
   const now = 100n * 24n * hour;
   const cutAfterAlter = (before: typeof row): bigint => {
     const longer = alteredPolicy(policyOfRow(before), { duration: 0n }, now);
-    return wholeFrom(policyOfRow(rowOfPolicy(longer)), now);
+    return dataCompleteFrom(policyOfRow(rowOfPolicy(longer)), now);
   };
   assert.equal(cutAfterAlter(row), now - 48n * hour);
   const grace = { duration: String(96n * hour), until: String(now + 1n) };

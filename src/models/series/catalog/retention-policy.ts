@@ -7,8 +7,8 @@
  * retention, but not the partitioning of existing rows.
  */
 import type { PolicyRow } from "./catalog-rows.ts";
-import { graceAfter } from "./retention-grace.ts";
-import type { KeptPolicy } from "./retention-grace.ts";
+import { gracePeriodAfterChange } from "./retention-grace.ts";
+import type { RetentionWithGrace } from "./retention-grace.ts";
 import { seriesError } from "./series-error.ts";
 import { HOUR_NS_BIG, TIME_MIN, WINDOW_HOURS_MAX, windowStartOf } from "./series-time.ts";
 
@@ -19,7 +19,7 @@ const NAME_BYTES_MAX = 255;
 const HOUR = HOUR_NS_BIG;
 const DAY = 24n * HOUR;
 
-export interface RetentionPolicy extends KeptPolicy {
+export interface RetentionPolicy extends RetentionWithGrace {
   /** The policy's id, which is unique across all databases and never reused. */
   readonly id: number;
   readonly name: string;
@@ -53,7 +53,7 @@ export function newPolicy(spec: PolicySpec): Omit<RetentionPolicy, "id"> {
   if (replication < 1) {
     throw seriesError("INVALID_ARGUMENT", "replication factor must be greater than 0");
   }
-  const shardDuration = normalShardDuration(spec.shardDuration, duration);
+  const shardDuration = normalizeShardDuration(spec.shardDuration, duration);
   if (duration > 0n && duration < shardDuration) throw incompatibleDurations();
   const windowHours = Math.min(WINDOW_HOURS_MAX, Number(shardDuration / HOUR));
   return { name, duration, shardDuration, replication, windowHours, cutBefore: TIME_MIN };
@@ -74,9 +74,9 @@ export function alteredPolicy(
   const shardDuration =
     spec.shardDuration === undefined
       ? policy.shardDuration
-      : normalShardDuration(spec.shardDuration, duration);
-  const grace = graceAfter(policy, duration, now);
-  const cutBefore = policy.cutBefore ?? assumedCut(policy, now);
+      : normalizeShardDuration(spec.shardDuration, duration);
+  const grace = gracePeriodAfterChange(policy, duration, now);
+  const cutBefore = policy.cutBefore ?? assumedCutoff(policy, now);
   return { ...policy, duration, shardDuration, replication, grace, cutBefore };
 }
 
@@ -84,7 +84,7 @@ export function alteredPolicy(
  * Returns the time from which the policy's data is complete: no later point was removed or has
  * expired at `now`.
  */
-export function wholeFrom(policy: RetentionPolicy, now: bigint): bigint {
+export function dataCompleteFrom(policy: RetentionPolicy, now: bigint): bigint {
   const { duration, windowHours, cutBefore = TIME_MIN } = policy;
   const due = expiredBefore({ duration, windowHours }, now);
   return due > cutBefore ? due : cutBefore;
@@ -93,7 +93,7 @@ export function wholeFrom(policy: RetentionPolicy, now: bigint): bigint {
 /**
  * Estimates the cutoff of a policy that has not recorded one: all expired windows count as removed.
  */
-function assumedCut({ duration, grace, windowHours }: RetentionPolicy, now: bigint): bigint {
+function assumedCutoff({ duration, grace, windowHours }: RetentionPolicy, now: bigint): bigint {
   const kept = grace !== undefined && grace.until > now ? grace.duration : duration;
   return expiredBefore({ duration: kept, windowHours }, now);
 }
@@ -112,11 +112,11 @@ export function matchesPolicy(policy: RetentionPolicy, spec: PolicySpec): boolea
   if (spec.name !== undefined && spec.name !== policy.name) return false;
   if (spec.duration !== undefined && spec.duration !== policy.duration) return false;
   if (spec.replication !== undefined && spec.replication !== policy.replication) return false;
-  return normalShardDuration(spec.shardDuration, policy.duration) === policy.shardDuration;
+  return normalizeShardDuration(spec.shardDuration, policy.duration) === policy.shardDuration;
 }
 
 /** Returns the requested shard duration (at least one hour), or the default for `duration`. */
-export function normalShardDuration(asked: bigint | undefined, duration: bigint): bigint {
+export function normalizeShardDuration(asked: bigint | undefined, duration: bigint): bigint {
   if (asked === undefined || asked === 0n) return defaultShardDuration(duration);
   return asked < HOUR ? HOUR : asked;
 }

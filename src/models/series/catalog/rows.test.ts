@@ -1,12 +1,18 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
-import { blockKeyIn, blocksBetween, blockWindowPrefix, readBlockKey, spanOf } from "./rows.ts";
+import {
+  blockKeyInWindow,
+  blockRangesBetween,
+  blockWindowPrefix,
+  readBlockKey,
+  spanClassOf,
+} from "./rows.ts";
 
 const window = 168 * 3.6e12;
 const offsets = fc.integer({ min: 0, max: window / 1000 }).map((each) => each * 1000);
 
-test("readBlockKey() reverses blockKeyIn(), also before 1970", () => {
+test("readBlockKey() reverses blockKeyInWindow(), also before 1970", () => {
   const places = fc.record({
     policyId: fc.nat(0xffffffff),
     startHour: fc.integer({ min: -2_562_048, max: 2_562_047 }),
@@ -17,21 +23,28 @@ test("readBlockKey() reverses blockKeyIn(), also before 1970", () => {
   });
   fc.assert(
     fc.property(places, (place) => {
-      assert.deepEqual(readBlockKey(blockKeyIn(blockWindowPrefix(place), place)), { ...place });
+      assert.deepEqual(readBlockKey(blockKeyInWindow(blockWindowPrefix(place), place)), {
+        ...place,
+      });
     }),
   );
 });
 
-test("blocksBetween() covers every block that has points in the range", () => {
+test("blockRangesBetween() covers every block that has points in the range", () => {
   const spread = fc.tuple(offsets, offsets).map(([a, b]) => [Math.min(a, b), Math.max(a, b)]);
   fc.assert(
     fc.property(spread, spread, (block, range) => {
       const [first, last] = block as [number, number];
       const [from, to] = range as [number, number];
       const at = { policyId: 1, startHour: -24, seriesId: 5 };
-      const span = spanOf(last - first);
-      const key = blockKeyIn(blockWindowPrefix(at), { seriesId: 5, span, first, sequence: 9 });
-      const ranges = blocksBetween(at, { from, to, spans: 1 << span });
+      const span = spanClassOf(last - first);
+      const key = blockKeyInWindow(blockWindowPrefix(at), {
+        seriesId: 5,
+        span,
+        first,
+        sequence: 9,
+      });
+      const ranges = blockRangesBetween(at, { from, to, spans: 1 << span });
       const isFound = ranges.some(({ start, end }) => {
         return key >= start && (end === undefined || key < end);
       });

@@ -42,7 +42,7 @@ export const sealedKey: Key = "Sn";
 export const removalKey: Key = "Sr";
 export const outboxPrefix: Key = "So";
 export const deliveredKey: Key = "Sm";
-export const broughtKey: Key = "Sq";
+export const forwardedMarkerKey: Key = "Sq";
 
 const HOUR_BIAS = 0x80000000;
 const U32 = 2 ** 32;
@@ -59,7 +59,7 @@ const BLOCK_KEY_BYTES = 26;
 const spanLengths = [0, 1, 2, 3, 4].map((span) => 16 ** span * 60e9);
 
 /** A bit mask that selects every span class. */
-export const allSpans = 2 ** spanLengths.length - 1;
+export const allSpanClasses = 2 ** spanLengths.length - 1;
 
 /** A range of keys from `start` (inclusive) to `end` (exclusive). */
 export interface KeyRange {
@@ -68,52 +68,52 @@ export interface KeyRange {
 }
 
 /** Identifies a time window of a retention policy. */
-export interface WindowPlace {
+export interface WindowId {
   readonly policyId: number;
   readonly startHour: number;
 }
 
 /** The decoded parts of a block key. */
-export interface BlockPlace extends WindowPlace {
+export interface BlockKeyFields extends WindowId {
   readonly seriesId: number;
   readonly span: number;
   readonly first: number;
   readonly sequence: number;
 }
 
-export function rangeOf(prefix: Key): KeyRange {
+export function prefixKeyRange(prefix: Key): KeyRange {
   return { start: prefix, end: keyAfterPrefix(prefix) };
 }
 
 /** Identifies a chunk by its head, its log record and its position among that record's chunks. */
-export interface ChunkPlace {
+export interface ChunkPosition {
   readonly head: number;
   readonly record: number;
   readonly place: number;
 }
 
-export function chunkKey({ head, record, place }: ChunkPlace): Key {
+export function chunkKey({ head, record, place }: ChunkPosition): Key {
   return chunkPrefix + keyU32(head) + keyU48(record) + keyU32(place);
 }
 
 /** Returns the key range of all chunks of a head. */
-export function chunksOf(head: number): KeyRange {
-  return rangeOf(chunkPrefix + keyU32(head));
+export function headChunksRange(head: number): KeyRange {
+  return prefixKeyRange(chunkPrefix + keyU32(head));
 }
 
-export function readChunkKey(key: Key): ChunkPlace {
+export function readChunkKey(key: Key): ChunkPosition {
   return { head: readKeyU32(key, 2), record: readKeyU48(key, 6), place: readKeyU32(key, 12) };
 }
 
-export function windowKey(at: WindowPlace): Key {
+export function windowKey(at: WindowId): Key {
   return windowPrefix + windowPart(at);
 }
 
-export function windowsOf(policyId: number): KeyRange {
-  return rangeOf(windowPrefix + keyU32(policyId));
+export function policyWindowsRange(policyId: number): KeyRange {
+  return prefixKeyRange(windowPrefix + keyU32(policyId));
 }
 
-export function readWindowKey(key: Key): WindowPlace {
+export function readWindowKey(key: Key): WindowId {
   return { policyId: readKeyU32(key, 2), startHour: readKeyU32(key, WINDOW_AT) - HOUR_BIAS };
 }
 
@@ -125,19 +125,19 @@ export function dropKey(number: number): Key {
   return dropPrefix + keyU48(number);
 }
 
-export function spanOf(distance: number): number {
+export function spanClassOf(distance: number): number {
   const span = spanLengths.findIndex((length) => distance <= length);
   assert(span >= 0, "A block lies in one window");
   return span;
 }
 
 /** Returns the key prefix of all blocks of a window. */
-export function blockWindowPrefix(at: WindowPlace): Key {
+export function blockWindowPrefix(at: WindowId): Key {
   return blockPrefix + windowPart(at);
 }
 
 /** Returns a block's key, given the prefix from blockWindowPrefix(). */
-export function blockKeyIn(
+export function blockKeyInWindow(
   windowPrefixKey: Key,
   block: {
     readonly seriesId: number;
@@ -170,7 +170,7 @@ export function blockKeyIn(
   return joinKey(windowPrefixKey, place);
 }
 
-export function readBlockKey(key: Key): BlockPlace {
+export function readBlockKey(key: Key): BlockKeyFields {
   assert(key.length === BLOCK_KEY_BYTES, "A block's key has 26 bytes");
   return {
     policyId: readKeyU32(key, 2),
@@ -183,17 +183,17 @@ export function readBlockKey(key: Key): BlockPlace {
 }
 
 /** Returns the key range of a window's blocks and newest-point rows. */
-export function allOfWindow(at: WindowPlace): KeyRange {
-  return rangeOf(blockWindowPrefix(at));
+export function windowRowsRange(at: WindowId): KeyRange {
+  return prefixKeyRange(blockWindowPrefix(at));
 }
 
 /** Returns the key range of a policy's blocks and newest-point rows. */
-export function blocksOfPolicy(policyId: number): KeyRange {
-  return rangeOf(blockPrefix + keyU32(policyId));
+export function policyBlocksRange(policyId: number): KeyRange {
+  return prefixKeyRange(blockPrefix + keyU32(policyId));
 }
 
 /** Returns the key range of a window's blocks, starting at the series `fromSeries`. */
-export function blocksOfWindow(at: WindowPlace, fromSeries: number): KeyRange {
+export function windowBlocksRange(at: WindowId, fromSeries: number): KeyRange {
   const prefix = blockWindowPrefix(at);
   // Series id 0 is reserved for the newest-point rows.
   return { start: prefix + keyU32(Math.max(1, fromSeries)), end: keyAfterPrefix(prefix) };
@@ -203,13 +203,13 @@ export function blocksOfWindow(at: WindowPlace, fromSeries: number): KeyRange {
  * Returns the key ranges that may contain blocks of a series with points between `from` and `to`.
  * There is one range for each span class in the bit mask `spans`.
  */
-export function blocksBetween(
-  at: WindowPlace & { readonly seriesId: number },
+export function blockRangesBetween(
+  at: WindowId & { readonly seriesId: number },
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): readonly KeyRange[] {
   const prefix = blockPrefix + windowPart(at) + keyU32(at.seriesId);
   const { from, to, spans } = range;
-  if (from <= 0 && to >= OFFSET_END) return [rangeOf(prefix)];
+  if (from <= 0 && to >= OFFSET_END) return [prefixKeyRange(prefix)];
   const ranges: KeyRange[] = [];
   for (const [span, length] of spanLengths.entries()) {
     if ((spans & (1 << span)) === 0) continue;
@@ -223,7 +223,7 @@ export function blocksBetween(
   return ranges;
 }
 
-function windowPart(at: WindowPlace): Key {
+function windowPart(at: WindowId): Key {
   return keyU32(at.policyId) + keyU32(at.startHour + HOUR_BIAS);
 }
 

@@ -32,25 +32,25 @@ export function windowStart(seconds: number, windowHours: number): number {
 
 /** Returns the start hour of the window that contains `time`. */
 export function windowStartOf(time: bigint, windowHours: number): number {
-  return windowStart(secondOf(time), windowHours);
+  return windowStart(toEpochSeconds(time), windowHours);
 }
 
 /** Converts whole seconds and nanoseconds (0 … 999,999,999) to a nanosecond offset in a window. */
-export function offsetIn(startHour: number, seconds: number, nanos: number): number {
+export function windowOffsetOfSeconds(startHour: number, seconds: number, nanos: number): number {
   return (seconds - startHour * HOUR_S) * 1e9 + nanos;
 }
 
 /** Returns the nanoseconds from a window's start to `time`. The result is exact up to 104 days. */
-export function offsetOf(startHour: number, time: bigint): number {
+export function windowOffsetOf(startHour: number, time: bigint): number {
   return Number(time - BigInt(startHour) * HOUR_NS_BIG);
 }
 
 /** Converts an offset in a window to nanoseconds since 1970. */
-export function timeAt(startHour: number, offset: number): bigint {
+export function timeAtOffset(startHour: number, offset: number): bigint {
   return BigInt(startHour) * HOUR_NS_BIG + BigInt(offset);
 }
 
 /** Returns whole seconds since 1970. Negative times are rounded down, not toward zero. */
-export function secondOf(time: bigint): number {
+export function toEpochSeconds(time: bigint): number {
   return Number(floorDivide(time, SECOND_NS));
 }

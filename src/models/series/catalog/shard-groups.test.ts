@@ -6,12 +6,12 @@ import { Catalog } from "./catalog.ts";
 import type { RetentionPolicy } from "./retention-policy.ts";
 import { HOUR_NS_BIG } from "./series-time.ts";
 import {
-  allSeconds,
-  ensureGroup,
-  fieldsIn,
-  groupAt,
-  groupsBetween,
-  putFieldsIn,
+  fullSecondsRange,
+  ensureShardGroup,
+  fieldIdsInGroup,
+  shardGroupAt,
+  shardGroupsBetween,
+  putGroupFieldIds,
 } from "./shard-groups.ts";
 
 const hour = 3600;
@@ -25,7 +25,7 @@ const policy: RetentionPolicy = {
   windowHours: 168,
 };
 
-test("ensureGroup() uses the same boundaries as InfluxDB", async () => {
+test("ensureShardGroup() uses the same boundaries as InfluxDB", async () => {
   const { shard } = await openTestShard();
   const cases = [
     [168, "1969-12-31T23:59:59Z", "1969-12-29T00:00:00Z", "1970-01-05T00:00:00Z"],
@@ -36,10 +36,12 @@ test("ensureGroup() uses the same boundaries as InfluxDB", async () => {
   ] as const;
   for (const [id, [hours, at, from, to]] of cases.entries()) {
     const shardDuration = BigInt(hours) * HOUR_NS_BIG;
-    const group = shard.run((tx) => ensureGroup(tx, { ...policy, id, shardDuration }, unix(at)));
+    const group = shard.run((tx) =>
+      ensureShardGroup(tx, { ...policy, id, shardDuration }, unix(at)),
+    );
     assert.deepEqual(group, { policyId: id, from: unix(from), to: unix(to), isOld: false }, at);
-    assert.deepEqual(groupAt(shard.tip, id, unix(to) - 1), group);
-    assert.equal(groupAt(shard.tip, id, unix(to)), undefined);
+    assert.deepEqual(shardGroupAt(shard.tip, id, unix(to) - 1), group);
+    assert.equal(shardGroupAt(shard.tip, id, unix(to)), undefined);
   }
 });
 
@@ -48,21 +50,24 @@ test("groups of an altered policy do not overlap", async () => {
   const shorter = { ...policy, shardDuration: 24n * HOUR_NS_BIG };
   const monday = unix("2026-01-12T00:00:00Z");
   shard.run((tx) => {
-    ensureGroup(tx, shorter, monday + 2 * day);
-    ensureGroup(tx, policy, monday + 4 * day);
-    ensureGroup(tx, policy, monday);
-    assert.equal(ensureGroup(tx, shorter, monday + 6 * day).from, monday + 3 * day);
+    ensureShardGroup(tx, shorter, monday + 2 * day);
+    ensureShardGroup(tx, policy, monday + 4 * day);
+    ensureShardGroup(tx, policy, monday);
+    assert.equal(ensureShardGroup(tx, shorter, monday + 6 * day).from, monday + 3 * day);
   });
-  const days = Array.from(groupsBetween(shard.tip, policy.id, allSeconds), ({ from, to }) => {
-    return [(from - monday) / day, (to - monday) / day];
-  });
+  const days = Array.from(
+    shardGroupsBetween(shard.tip, policy.id, fullSecondsRange),
+    ({ from, to }) => {
+      return [(from - monday) / day, (to - monday) / day];
+    },
+  );
   assert.deepEqual(days, [
     [0, 2],
     [2, 3],
     [3, 7],
   ]);
   const span = { from: monday + day, to: monday + 2 * day };
-  assert.equal([...groupsBetween(shard.tip, policy.id, span)].length, 2);
+  assert.equal([...shardGroupsBetween(shard.tip, policy.id, span)].length, 2);
 });
 
 test("legacy groups contain the fields that predate shard groups", async () => {
@@ -82,13 +87,13 @@ test("legacy groups contain the fields that predate shard groups", async () => {
   const field = shard.run((tx) => catalog.createField(tx, m, { name: "new", type: 1 }));
   shard.run((tx) => {
     const [old, other] = [0, 200].map((hours) => {
-      return ensureGroup(tx, catalog.needPolicy(database), hours * hour);
+      return ensureShardGroup(tx, catalog.needPolicy(database), hours * hour);
     });
     assert.ok(old !== undefined && other !== undefined);
     assert.deepEqual([old.isOld, old.to, other.isOld], [true, 168 * hour, false]);
-    assert.deepEqual([fieldsIn(tx, old, m), fieldsIn(tx, other, m)], [[0], []]);
-    putFieldsIn(tx, old, { measurement: m, ids: [0, field.id] });
-    assert.deepEqual(fieldsIn(tx, old, m), [0, 1]);
+    assert.deepEqual([fieldIdsInGroup(tx, old, m), fieldIdsInGroup(tx, other, m)], [[0], []]);
+    putGroupFieldIds(tx, old, { measurement: m, ids: [0, field.id] });
+    assert.deepEqual(fieldIdsInGroup(tx, old, m), [0, 1]);
   });
 });
 
@@ -98,11 +103,11 @@ test("groups are removed with their last window, field lists with their measurem
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
   const own = catalog.needPolicy(database);
   const m = shard.run((tx) => catalog.ensureMeasurement(tx, database, "m"));
-  const count = (): number => [...groupsBetween(shard.tip, own.id, allSeconds)].length;
+  const count = (): number => [...shardGroupsBetween(shard.tip, own.id, fullSecondsRange)].length;
   const group = shard.run((tx) => {
-    const made = ensureGroup(tx, own, 0);
-    putFieldsIn(tx, made, { measurement: m, ids: [3] });
-    ensureGroup(tx, own, 4 * day);
+    const made = ensureShardGroup(tx, own, 0);
+    putGroupFieldIds(tx, made, { measurement: m, ids: [3] });
+    ensureShardGroup(tx, own, 4 * day);
     return made;
   });
   const [first, second] = [-168, 0].map((startHour) => ({ policyId: own.id, startHour }));
@@ -111,7 +116,7 @@ test("groups are removed with their last window, field lists with their measurem
   shard.run((tx) => catalog.removeEmptyGroups(tx, own, { gone: first, left: [second] }));
   assert.equal(count(), 2);
   shard.run((tx) => catalog.removeMeasurement(tx, m));
-  assert.deepEqual(fieldsIn(shard.tip, group, m), []);
+  assert.deepEqual(fieldIdsInGroup(shard.tip, group, m), []);
   shard.run((tx) => catalog.removeEmptyGroups(tx, own, { gone: second, left: [] }));
   assert.equal(count(), 0);
 });

@@ -14,17 +14,17 @@
  * points from releases without shard groups. If a legacy group has no fields row for a measurement,
  * it contains all fields that those releases created.
  *
- * Writers cache the groups that they write into, and queries share a GroupCache.
+ * Writers cache the groups that they write into, and queries share a ShardGroupCache.
  */
 import type { Key } from "../../../base/key.ts";
 import { keyU32, keyU48, keyU8, readKeyU48 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { catalogPrefix, countersKey, jsonBytes, prefixEnd, readJson } from "./catalog-rows.ts";
-import type { Counters } from "./catalog-rows.ts";
+import type { CatalogCounters } from "./catalog-rows.ts";
 import type { Measurement } from "./measurement.ts";
 import type { RetentionPolicy } from "./retention-policy.ts";
-import type { WindowPlace } from "./rows.ts";
+import type { WindowId } from "./rows.ts";
 import { HOUR_S, SECOND_NS } from "./series-time.ts";
 
 const groupPrefix: Key = catalogPrefix + keyU8(4);
@@ -35,7 +35,7 @@ const ORIGIN_S = 62_135_596_800;
 /** The bias that is added to seconds in keys to make them positive. */
 const SECOND_BIAS = 2 ** 40;
 /** A range of seconds that includes every valid point time. */
-export const allSeconds = { from: 1 - SECOND_BIAS, to: SECOND_BIAS - 1 };
+export const fullSecondsRange = { from: 1 - SECOND_BIAS, to: SECOND_BIAS - 1 };
 /** If a query spans this many groups, all fields are assumed to be present. */
 const GROUPS_SEEN_MAX = 10_000;
 /** The maximum number of legacy groups to create. Beyond it, adjacent windows share a group. */
@@ -58,24 +58,32 @@ interface GroupRow {
  * Returns whether shard groups are recorded, which starts with the first write of a release that
  * supports them.
  */
-export function keepsGroups(view: ReadView): boolean {
+export function hasShardGroups(view: ReadView): boolean {
   const bytes = view.get(countersKey);
-  return bytes !== undefined && readJson<Counters>(bytes).hasGroups === true;
+  return bytes !== undefined && readJson<CatalogCounters>(bytes).hasGroups === true;
 }
 
 /** Returns the group that contains `second`, or undefined if none exists yet. */
-export function groupAt(view: ReadView, policyId: number, second: number): ShardGroup | undefined {
+export function shardGroupAt(
+  view: ReadView,
+  policyId: number,
+  second: number,
+): ShardGroup | undefined {
   const before = neighbour(view, policyId, { before: second + 1 });
   return before !== undefined && second < before.to ? before : undefined;
 }
 
 /** Returns the group that contains `second`, creating it if necessary. */
-export function ensureGroup(tx: Transaction, policy: RetentionPolicy, second: number): ShardGroup {
-  return groupAt(tx, policy.id, second) ?? makeGroup(tx, policy, second);
+export function ensureShardGroup(
+  tx: Transaction,
+  policy: RetentionPolicy,
+  second: number,
+): ShardGroup {
+  return shardGroupAt(tx, policy.id, second) ?? createShardGroup(tx, policy, second);
 }
 
 /** Creates the group for a second that no existing group contains. */
-export function makeGroup(
+export function createShardGroup(
   tx: Transaction,
   { id: policyId, shardDuration }: RetentionPolicy,
   second: number,
@@ -93,18 +101,18 @@ export function makeGroup(
 }
 
 /** Yields the groups of a policy that overlap a range of seconds, in time order. */
-export function* groupsBetween(
+export function* shardGroupsBetween(
   view: ReadView,
   policyId: number,
   { from, to }: { readonly from: number; readonly to: number },
 ): Generator<ShardGroup, void, undefined> {
-  const first = groupAt(view, policyId, from)?.from ?? from;
+  const first = shardGroupAt(view, policyId, from)?.from ?? from;
   const end = groupKey(policyId, to + 1);
   for (const row of view.range(groupKey(policyId, first), end)) yield groupOf(policyId, row);
 }
 
 /** Returns the ids of the measurement's fields that were written into the group. */
-export function fieldsIn(
+export function fieldIdsInGroup(
   view: ReadView,
   group: ShardGroup,
   measurement: Measurement,
@@ -121,7 +129,7 @@ const CACHED_GROUPS_MAX = 10_000;
  * Caches, for each measurement, a group that is known to contain all of its fields. The cache is
  * valid only for views of the same database state.
  */
-export class GroupCache {
+export class ShardGroupCache {
   readonly #complete = new Map<number, { readonly group: ShardGroup; readonly fields: number }>();
 
   add({ id, fields }: Measurement, group: ShardGroup): void {
@@ -139,7 +147,7 @@ export class GroupCache {
 }
 
 /** The groups of a set of policies within a time range. They are read once for all measurements. */
-export class GroupSpan {
+export class ShardGroupRange {
   readonly #view: ReadView;
   readonly #span: Span;
   #isKept: boolean | undefined;
@@ -155,14 +163,14 @@ export class GroupSpan {
   fieldsOf(measurement: Measurement): ReadonlySet<number> | undefined {
     const { cache } = this.#span;
     if (cache?.hasAllFields(measurement, this.#span) === true) return undefined;
-    this.#isKept ??= keepsGroups(this.#view);
+    this.#isKept ??= hasShardGroups(this.#view);
     if (!this.#isKept) return undefined;
     const { length } = measurement.fields;
     // Most groups contain all fields, so checking the first group is usually enough.
     this.#first ??= this.#read(1);
     const [first] = this.#first;
     if (first === undefined) return new Set();
-    if (fieldsIn(this.#view, first, measurement).length === length) {
+    if (fieldIdsInGroup(this.#view, first, measurement).length === length) {
       cache?.add(measurement, first);
       return undefined;
     }
@@ -170,7 +178,7 @@ export class GroupSpan {
     if (this.#all.length === GROUPS_SEEN_MAX) return undefined;
     const found = new Set<number>();
     for (const group of this.#all) {
-      for (const id of fieldsIn(this.#view, group, measurement)) found.add(id);
+      for (const id of fieldIdsInGroup(this.#view, group, measurement)) found.add(id);
       if (found.size === length) return undefined;
     }
     return found;
@@ -179,7 +187,7 @@ export class GroupSpan {
   #read(most: number): readonly ShardGroup[] {
     const groups: ShardGroup[] = [];
     for (const policyId of this.#span.policyIds) {
-      for (const group of groupsBetween(this.#view, policyId, this.#span)) {
+      for (const group of shardGroupsBetween(this.#view, policyId, this.#span)) {
         if (groups.push(group) === most) return groups;
       }
     }
@@ -188,13 +196,13 @@ export class GroupSpan {
 }
 
 interface Span {
-  readonly cache?: GroupCache | undefined;
+  readonly cache?: ShardGroupCache | undefined;
   readonly policyIds: readonly number[];
   readonly from: number;
   readonly to: number;
 }
 
-export function putFieldsIn(
+export function putGroupFieldIds(
   tx: Transaction,
   group: ShardGroup,
   { measurement, ids }: { readonly measurement: Measurement; readonly ids: Iterable<number> },
@@ -203,9 +211,9 @@ export function putFieldsIn(
 }
 
 /** Creates legacy groups for windows that were written before shard groups were recorded. */
-export function makeOldGroups(
+export function createLegacyShardGroups(
   tx: Transaction,
-  windows: readonly (WindowPlace & { readonly windowHours: number })[],
+  windows: readonly (WindowId & { readonly windowHours: number })[],
 ): void {
   const shared = Math.ceil(windows.length / OLD_GROUPS_MAX);
   let open: ShardGroup | undefined;
@@ -222,14 +230,14 @@ export function makeOldGroups(
 }
 
 /** Removes a group. A later write to its time span recreates it. */
-export function removeGroup(tx: Transaction, { policyId, from }: ShardGroup): void {
+export function removeShardGroup(tx: Transaction, { policyId, from }: ShardGroup): void {
   tx.delete(groupKey(policyId, from));
-  const fields = fieldsPrefix + placeKey(policyId, from);
+  const fields = fieldsPrefix + groupKeySuffix(policyId, from);
   tx.deleteRange(fields, prefixEnd(fields));
 }
 
 /** Removes the groups of a dropped policy. Policy ids are never reused. */
-export function removeGroupsOf(tx: Transaction, policyId: number): void {
+export function removePolicyShardGroups(tx: Transaction, policyId: number): void {
   for (const prefix of [groupPrefix, fieldsPrefix]) {
     const ofPolicy = prefix + keyU32(policyId);
     tx.deleteRange(ofPolicy, prefixEnd(ofPolicy));
@@ -237,8 +245,12 @@ export function removeGroupsOf(tx: Transaction, policyId: number): void {
 }
 
 /** Removes a dropped measurement's field lists from a policy's groups. Its id is never reused. */
-export function forgetFields(tx: Transaction, policyId: number, measurementId: number): void {
-  const groups = [...groupsBetween(tx, policyId, allSeconds)];
+export function removeGroupFieldIds(
+  tx: Transaction,
+  policyId: number,
+  measurementId: number,
+): void {
+  const groups = [...shardGroupsBetween(tx, policyId, fullSecondsRange)];
   for (const group of groups) {
     const key = fieldsKey(group, measurementId);
     if (tx.get(key) !== undefined) tx.delete(key);
@@ -271,13 +283,13 @@ function groupOf(policyId: number, [key, bytes]: readonly [Key, Uint8Array]): Sh
 }
 
 function groupKey(policyId: number, from: number): Key {
-  return groupPrefix + placeKey(policyId, from);
+  return groupPrefix + groupKeySuffix(policyId, from);
 }
 
 function fieldsKey({ policyId, from }: ShardGroup, measurementId: number): Key {
-  return fieldsPrefix + placeKey(policyId, from) + keyU32(measurementId);
+  return fieldsPrefix + groupKeySuffix(policyId, from) + keyU32(measurementId);
 }
 
-function placeKey(policyId: number, from: number): Key {
+function groupKeySuffix(policyId: number, from: number): Key {
   return keyU32(policyId) + keyU48(from + SECOND_BIAS);
 }

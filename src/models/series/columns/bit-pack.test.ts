@@ -1,33 +1,40 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { hasCode } from "../../../../test/support/test-shard.ts";
-import { bitsOf, GROUP, load, pack, packedBytes, unpack } from "./bit-pack.ts";
+import {
+  bitWidthOf,
+  PACK_GROUP_SIZE,
+  loadPackedBytes,
+  bitPack,
+  packedBytes,
+  bitUnpack,
+} from "./bit-pack.ts";
 
-test("unpack() reverses pack() for every width and count", () => {
+test("bitUnpack() reverses bitPack() for every width and count", () => {
   for (let width = 1; width <= 32; width++) {
-    for (const count of [1, 2, 31, 32, 33, 127, GROUP]) {
+    for (const count of [1, 2, 31, 32, 33, 127, PACK_GROUP_SIZE]) {
       const most = 2 ** width - 1;
       const numbers = Uint32Array.from({ length: count }, (_, i) => {
         return i % 3 === 0 ? most : Math.imul(i, 0x9e3779b1) & most;
       });
-      const packed = Uint8Array.from(pack(numbers, count, width));
+      const packed = Uint8Array.from(bitPack(numbers, count, width));
       assert.equal(packed.length, packedBytes(count, width));
-      load(packed, 0, packed.length);
-      const into = new Uint32Array(GROUP);
-      unpack(into, count, { at: 0, width });
+      loadPackedBytes(packed, 0, packed.length);
+      const into = new Uint32Array(PACK_GROUP_SIZE);
+      bitUnpack(into, count, { at: 0, width });
       assert.deepEqual(into.subarray(0, count), numbers, `${count} of ${width} bits`);
     }
   }
 });
 
-test("load() throws CORRUPTION if the input is too short", () => {
-  assert.throws(() => load(new Uint8Array(10), 4, 7), hasCode("CORRUPTION"));
+test("loadPackedBytes() throws CORRUPTION if the input is too short", () => {
+  assert.throws(() => loadPackedBytes(new Uint8Array(10), 4, 7), hasCode("CORRUPTION"));
 });
 
-test("bitsOf() returns the bit width of integers up to 2^53 - 1", () => {
+test("bitWidthOf() returns the bit width of integers up to 2^53 - 1", () => {
   const cases = [0, 1, 2, 255, 256, 2 ** 32 - 1, 2 ** 32, 2 ** 53 - 1];
   assert.deepEqual(
-    cases.map((value) => bitsOf(value)),
+    cases.map((value) => bitWidthOf(value)),
     [0, 1, 2, 8, 9, 32, 33, 53],
   );
 });

@@ -2,14 +2,14 @@
  * Bit-packs numbers of up to 32 bits. The first number occupies the lowest bits of the first word,
  * words are little-endian, and the output is padded to whole bytes.
  */
-import { corruption } from "./series-bytes.ts";
+import { corruptPointsError } from "./series-bytes.ts";
 
 /** The number of values that are packed together with the same bit width. */
-export const GROUP = 128;
+export const PACK_GROUP_SIZE = 128;
 /** The maximum number of groups loaded at once, which is enough for one column of a block. */
 const GROUPS_MAX = 8;
-/** Space for GROUPS_MAX groups of 64-bit numbers, plus one word that unpack() reads ahead. */
-const WORDS_MAX = (GROUPS_MAX * GROUP * 64) / 32 + 1;
+/** Space for GROUPS_MAX groups of 64-bit numbers, plus one word that bitUnpack() reads ahead. */
+const WORDS_MAX = (GROUPS_MAX * PACK_GROUP_SIZE * 64) / 32 + 1;
 
 /** The scratch buffer for packing and unpacking. */
 const words = new Int32Array(WORDS_MAX);
@@ -17,7 +17,7 @@ const wordBytes = new Uint8Array(words.buffer);
 const doubles = new Float64Array(words.buffer, 0, (WORDS_MAX - 1) / 2);
 
 /** Returns the number of bits needed for an integer from 0 to 2^53 - 1. */
-export function bitsOf(value: number): number {
+export function bitWidthOf(value: number): number {
   if (value < 0x100000000) return 32 - Math.clz32(value);
   return 64 - Math.clz32(Math.floor(value / 0x100000000));
 }
@@ -27,7 +27,7 @@ export function packedBytes(count: number, width: number): number {
 }
 
 /** Packs the lowest `width` bits (1 … 32) of the first `count` numbers; returns the bytes. */
-export function pack(numbers: Uint32Array, count: number, width: number): Uint8Array {
+export function bitPack(numbers: Uint32Array, count: number, width: number): Uint8Array {
   let word = 0;
   let filled = 0;
   let at = 0;
@@ -46,16 +46,16 @@ export function pack(numbers: Uint32Array, count: number, width: number): Uint8A
 }
 
 /**
- * Loads up to 8 packed groups for unpack() and loadedDoubles(). Full groups occupy whole words, so
- * every group starts on a word boundary.
+ * Loads up to 8 packed groups for bitUnpack() and loadedDoubles(). Full groups occupy whole words,
+ * so every group starts on a word boundary.
  */
-export function load(bytes: Uint8Array, at: number, length: number): void {
-  if (at + length > bytes.length) throw corruption("packed numbers end too early");
+export function loadPackedBytes(bytes: Uint8Array, at: number, length: number): void {
+  if (at + length > bytes.length) throw corruptPointsError("packed numbers end too early");
   wordBytes.set(bytes.subarray(at, at + length));
 }
 
 /** Unpacks `count` numbers of `width` bits (1 … 32), at most a group, that begin at byte `at`. */
-export function unpack(
+export function bitUnpack(
   into: Uint32Array,
   count: number,
   loaded: { readonly at: number; readonly width: number },
@@ -88,7 +88,7 @@ export function loadedDoubles(at: number, count: number): Float64Array {
 }
 
 /** Returns the packed size in bytes of `count` numbers of up to 64 bits. */
-export function groupBytes(count: number, width: number): number {
+export function packedGroupBytes(count: number, width: number): number {
   if (width <= 32) return packedBytes(count, width);
   return count * 4 + packedBytes(count, width - 32);
 }

@@ -1,15 +1,15 @@
 /** Encodes and decodes one column of a block. block.ts describes the surrounding layout. */
-import type { Column, Presence } from "./column.ts";
+import type { Column, PresenceFlags } from "./column.ts";
 import { fieldType } from "./field-type.ts";
 import type { FieldType } from "./field-type.ts";
 import { decodeFlags, encodeFlags } from "./flag-codec.ts";
-import { decodeBits, decodeFloats, encodeBits, encodeFloats } from "./float-codec.ts";
+import { decodeXorDoubles, decodeFloats, encodeXorDoubles, encodeFloats } from "./float-codec.ts";
 import { decodeIntegers, encodeIntegers } from "./integer-codec.ts";
 import type { SeriesReader, SeriesWriter } from "./series-bytes.ts";
-import { columnKinds, summarise } from "./summary.ts";
+import { columnKinds, summarizeNumbers } from "./summary.ts";
 import type { NumberSummary } from "./summary.ts";
-import { decodeTexts, encodeTexts } from "./text-codec.ts";
-import { corruption } from "./series-bytes.ts";
+import { decodeStringColumn, encodeStringColumn } from "./text-codec.ts";
+import { corruptPointsError } from "./series-bytes.ts";
 
 /** The metadata of an encoded column, which is stored in the block's directory. */
 interface CodedColumn {
@@ -39,7 +39,10 @@ export function encodeColumn(writer: SeriesWriter, column: Column, rows: Rows): 
   const places = sparse === 0 ? undefined : present;
   if (column.type === fieldType.string) {
     const texts = column.values.slice(start, end);
-    encodeTexts(writer, places === undefined ? texts : texts.filter((_, i) => places[i] === 1));
+    encodeStringColumn(
+      writer,
+      places === undefined ? texts : texts.filter((_, i) => places[i] === 1),
+    );
     return { kind: sparse, count, summary: undefined };
   }
   if (column.type === fieldType.boolean) {
@@ -48,13 +51,13 @@ export function encodeColumn(writer: SeriesWriter, column: Column, rows: Rows): 
   }
   if (!(column.values instanceof Float64Array)) {
     const values = dense(column.values.slice(start, end), places);
-    encodeBits(writer, new Float64Array(values.buffer), count);
+    encodeXorDoubles(writer, new Float64Array(values.buffer), count);
     return { kind: sparse | columnKinds.wide, count, summary: undefined };
   }
   const values = dense(column.values.subarray(start, end), places);
   if (column.type === fieldType.float) encodeFloats(writer, values, count);
   else encodeIntegers(writer, values, count);
-  const summary = summarise(values, count);
+  const summary = summarizeNumbers(values, count);
   if (summary === undefined) return { kind: sparse, count, summary };
   const sum = summary.sum === undefined ? 0 : columnKinds.sum;
   return { kind: sparse | columnKinds.summary | sum, count, summary };
@@ -63,7 +66,7 @@ export function encodeColumn(writer: SeriesWriter, column: Column, rows: Rows): 
 /** Returns only the values that are present, without gaps. */
 function dense<T extends Float64Array | BigInt64Array | BigUint64Array | Uint8Array>(
   values: T,
-  present: Presence,
+  present: PresenceFlags,
 ): T {
   if (present === undefined) return values;
   return values.filter((_value, i) => present[i] === 1) as T;
@@ -82,40 +85,49 @@ export function decodeColumn(reader: SeriesReader, column: StoredColumn): Column
   const { type, count, points } = column;
   const present = readPresence(reader, column);
   if (type === fieldType.string) {
-    const texts = decodeTexts(reader, count);
-    return { type, values: present === undefined ? texts : spreadTexts(texts, present), present };
+    const texts = decodeStringColumn(reader, count);
+    return {
+      type,
+      values: present === undefined ? texts : expandSparseStrings(texts, present),
+      present,
+    };
   }
   if (type === fieldType.boolean) {
     const values = decodeFlags(reader, count);
-    return { type, values: spread(values, Uint8Array, present), present };
+    return { type, values: expandSparse(values, Uint8Array, present), present };
   }
   if (type === fieldType.float) {
     const values = decodeFloats(reader, count);
-    return { type, values: spread(values, Float64Array, present), present };
+    return { type, values: expandSparse(values, Float64Array, present), present };
   }
   if ((column.kind & columnKinds.wide) !== 0) {
-    const values = spreadBigs(new BigInt64Array(decodeBits(reader, count).buffer), points, present);
+    const values = expandSparseBigInts(
+      new BigInt64Array(decodeXorDoubles(reader, count).buffer),
+      points,
+      present,
+    );
     if (type === fieldType.integer) return { type, values, present };
     return { type, values: new BigUint64Array(values.buffer), present };
   }
   const values = decodeIntegers(reader, count);
-  return { type, values: spread(values, Float64Array, present), present };
+  return { type, values: expandSparse(values, Float64Array, present), present };
 }
 
-function readPresence(reader: SeriesReader, column: StoredColumn): Presence {
+function readPresence(reader: SeriesReader, column: StoredColumn): PresenceFlags {
   if ((column.kind & columnKinds.sparse) === 0) return undefined;
   const present = decodeFlags(reader, column.points);
   let count = 0;
   for (const flag of present) count += flag;
-  if (count !== column.count) throw corruption("the number of values does not match the header");
+  if (count !== column.count)
+    throw corruptPointsError("the number of values does not match the header");
   return present;
 }
 
 /** Reverses dense() by moving each value to the index of its point. */
-function spread<T extends Float64Array | Uint8Array>(
+function expandSparse<T extends Float64Array | Uint8Array>(
   values: T,
   ArrayType: new (length: number) => T,
-  present: Presence,
+  present: PresenceFlags,
 ): T {
   if (present === undefined) return values;
   const into = new ArrayType(present.length);
@@ -126,7 +138,11 @@ function spread<T extends Float64Array | Uint8Array>(
   return into;
 }
 
-function spreadBigs(values: BigInt64Array, points: number, present: Presence): BigInt64Array {
+function expandSparseBigInts(
+  values: BigInt64Array,
+  points: number,
+  present: PresenceFlags,
+): BigInt64Array {
   if (present === undefined) return values;
   const into = new BigInt64Array(points);
   let next = 0;
@@ -134,7 +150,7 @@ function spreadBigs(values: BigInt64Array, points: number, present: Presence): B
   return into;
 }
 
-function spreadTexts(texts: readonly string[], present: Uint8Array): string[] {
+function expandSparseStrings(texts: readonly string[], present: Uint8Array): string[] {
   let next = 0;
   return Array.from(present, (flag) => (flag === 1 ? (texts[next++] as string) : ""));
 }

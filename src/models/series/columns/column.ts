@@ -9,29 +9,29 @@ export type Column =
   | {
       readonly type: typeof fieldType.float;
       readonly values: Float64Array;
-      readonly present: Presence;
+      readonly present: PresenceFlags;
     }
   | {
       readonly type: typeof fieldType.integer;
       readonly values: Float64Array | BigInt64Array;
-      readonly present: Presence;
+      readonly present: PresenceFlags;
     }
   | {
       readonly type: typeof fieldType.unsigned;
       readonly values: Float64Array | BigUint64Array;
-      readonly present: Presence;
+      readonly present: PresenceFlags;
     }
   | {
       readonly type: typeof fieldType.string;
       readonly values: readonly string[];
-      readonly present: Presence;
+      readonly present: PresenceFlags;
     }
   | {
       readonly type: typeof fieldType.boolean;
       /** Each value is 0 (false) or 1 (true). */
       readonly values: Uint8Array;
-      readonly present: Presence;
+      readonly present: PresenceFlags;
     };
 
 /** One flag per point, which is 1 if the point has the field. It is undefined if all points do. */
-export type Presence = Uint8Array | undefined;
+export type PresenceFlags = Uint8Array | undefined;

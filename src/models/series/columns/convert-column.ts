@@ -45,9 +45,9 @@ export function convertValue(value: FieldValue, type: FieldType): FieldValue | u
     case fieldType.boolean:
       return typeof value === "string" ? booleanTexts.get(value.trim()) : Boolean(value);
     case fieldType.integer:
-      return inRange(integerOf(value), INT64_MIN, INT64_MAX);
+      return clampInteger(integerOf(value), INT64_MIN, INT64_MAX);
     case fieldType.unsigned:
-      return inRange(integerOf(value), 0n, UINT64_MAX);
+      return clampInteger(integerOf(value), 0n, UINT64_MAX);
     case fieldType.float:
       return numberOf(value);
   }
@@ -68,7 +68,11 @@ function integerOf(value: FieldValue): bigint | undefined {
   return typeof number === "bigint" ? number : BigInt(Math.trunc(number));
 }
 
-function inRange(value: bigint | undefined, min: bigint, max: bigint): number | bigint | undefined {
+function clampInteger(
+  value: bigint | undefined,
+  min: bigint,
+  max: bigint,
+): number | bigint | undefined {
   if (value === undefined) return undefined;
   const kept = value < min ? min : value > max ? max : value;
   const number = Number(kept);

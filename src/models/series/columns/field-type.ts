@@ -19,7 +19,7 @@ const byStrength: readonly FieldType[] = [
 ];
 
 /** Returns the type that takes precedence when a field has several, as in InfluxDB 1.x. */
-export function strongestType(types: readonly FieldType[]): FieldType {
+export function highestPrecedenceType(types: readonly FieldType[]): FieldType {
   return byStrength.find((type) => types.includes(type)) as FieldType;
 }
 

@@ -2,7 +2,7 @@
  * Encodes boolean columns and presence flags as bitmaps. The first flag is the lowest bit of the
  * first byte.
  */
-import { corruption } from "./series-bytes.ts";
+import { corruptPointsError } from "./series-bytes.ts";
 import type { SeriesReader, SeriesWriter } from "./series-bytes.ts";
 
 /** Writes the first `count` flags, 0 or 1. */
@@ -22,7 +22,7 @@ export function encodeFlags(writer: SeriesWriter, flags: Uint8Array, count: numb
 /** Reads `count` flags. Throws CORRUPTION if the input is too short. */
 export function decodeFlags(reader: SeriesReader, count: number): Uint8Array {
   const length = (count + 7) >>> 3;
-  if (length > reader.left) throw corruption("flags end too early");
+  if (length > reader.left) throw corruptPointsError("flags end too early");
   const bytes = reader.raw(length);
   const flags = new Uint8Array(count);
   for (let i = 0; i < count; i++) flags[i] = ((bytes[i >>> 3] as number) >>> (i & 7)) & 1;

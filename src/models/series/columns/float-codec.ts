@@ -10,9 +10,15 @@
  * remaining width. Its data is the lower 32 bits of all values, followed by the upper bits. Integer
  * columns with values outside the safe range use this encoding too.
  */
-import { GROUP, groupBytes, load, pack, unpack } from "./bit-pack.ts";
+import {
+  PACK_GROUP_SIZE,
+  packedGroupBytes,
+  loadPackedBytes,
+  bitPack,
+  bitUnpack,
+} from "./bit-pack.ts";
 import { decodeIntegers, encodeIntegers } from "./integer-codec.ts";
-import { corruption, SeriesWriter } from "./series-bytes.ts";
+import { corruptPointsError, SeriesWriter } from "./series-bytes.ts";
 import type { SeriesReader } from "./series-bytes.ts";
 
 const EXPONENT_MAX = 15;
@@ -21,23 +27,23 @@ const BITS = 16;
 const DECIMAL_BYTES = 4;
 
 const powers = Array.from({ length: EXPONENT_MAX + 1 }, (_, exponent) => 10 ** exponent);
-const lows = new Uint32Array(GROUP);
-const highs = new Uint32Array(GROUP);
-const other = new SeriesWriter();
+const lows = new Uint32Array(PACK_GROUP_SIZE);
+const highs = new Uint32Array(PACK_GROUP_SIZE);
+const trialWriter = new SeriesWriter();
 
 /** Writes the first `count` (at least 1) doubles. */
 export function encodeFloats(writer: SeriesWriter, values: Float64Array, count: number): void {
   const decimals = decimalsOf(values, count);
-  if (decimals === undefined) return encodeBits(writer, values, count);
+  if (decimals === undefined) return encodeXorDoubles(writer, values, count);
   const start = writer.at;
   writer.u8(decimals.exponent);
   encodeIntegers(writer, decimals.integers, count);
   if (writer.at - start <= count * DECIMAL_BYTES) return;
-  other.at = 0;
-  encodeBits(other, values, count);
-  if (other.at >= writer.at - start) return;
+  trialWriter.at = 0;
+  encodeXorDoubles(trialWriter, values, count);
+  if (trialWriter.at >= writer.at - start) return;
   writer.at = start;
-  writer.raw(other.written());
+  writer.raw(trialWriter.written());
 }
 
 /**
@@ -72,22 +78,22 @@ function isExact(integer: number, value: number, exponent: number): boolean {
 }
 
 /** Writes the first `count` doubles in the XOR encoding. */
-export function encodeBits(writer: SeriesWriter, values: Float64Array, count: number): void {
+export function encodeXorDoubles(writer: SeriesWriter, values: Float64Array, count: number): void {
   writer.u8(BITS);
   const bits = new Uint32Array(values.buffer, values.byteOffset, count * 2);
   const headers: (readonly [shift: number, width: number])[] = [];
-  for (let start = 0; start < count; start += GROUP) {
-    const header = xorGroup(bits, { start, count: Math.min(GROUP, count - start) });
+  for (let start = 0; start < count; start += PACK_GROUP_SIZE) {
+    const header = xorGroup(bits, { start, count: Math.min(PACK_GROUP_SIZE, count - start) });
     headers.push(header);
     writer.u8(header[0]);
     writer.u8(header[1]);
   }
   for (const [i, [shift, width]] of headers.entries()) {
-    const size = Math.min(GROUP, count - i * GROUP);
-    xorGroup(bits, { start: i * GROUP, count: size });
+    const size = Math.min(PACK_GROUP_SIZE, count - i * PACK_GROUP_SIZE);
+    xorGroup(bits, { start: i * PACK_GROUP_SIZE, count: size });
     for (let k = 0; k < size; k++) shiftRight(k, shift);
-    if (width > 0) writer.raw(pack(lows, size, Math.min(width, 32)));
-    if (width > 32) writer.raw(pack(highs, size, width - 32));
+    if (width > 0) writer.raw(bitPack(lows, size, Math.min(width, 32)));
+    if (width > 32) writer.raw(bitPack(highs, size, width - 32));
   }
 }
 
@@ -132,10 +138,12 @@ function shiftRight(i: number, shift: number): void {
   }
 }
 
-/** Decodes the output of encodeFloats() or encodeBits(). Throws CORRUPTION if it is invalid. */
+/**
+ * Decodes the output of encodeFloats() or encodeXorDoubles(). Throws CORRUPTION if it is invalid.
+ */
 export function decodeFloats(reader: SeriesReader, count: number): Float64Array {
   const kind = reader.u8();
-  if (kind > BITS) throw corruption(`unknown encoding ${kind} of doubles`);
+  if (kind > BITS) throw corruptPointsError(`unknown encoding ${kind} of doubles`);
   if (kind === BITS) return decodeBitGroups(reader, count);
   const values = decodeIntegers(reader, count);
   if (kind === 0) return values;
@@ -144,25 +152,25 @@ export function decodeFloats(reader: SeriesReader, count: number): Float64Array 
   return values;
 }
 
-/** Decodes the output of encodeBits(). Throws CORRUPTION if it is invalid. */
-export function decodeBits(reader: SeriesReader, count: number): Float64Array {
-  if (reader.u8() !== BITS) throw corruption("doubles are not bits");
+/** Decodes the output of encodeXorDoubles(). Throws CORRUPTION if it is invalid. */
+export function decodeXorDoubles(reader: SeriesReader, count: number): Float64Array {
+  if (reader.u8() !== BITS) throw corruptPointsError("doubles are not bits");
   return decodeBitGroups(reader, count);
 }
 
-/** Decodes the output of encodeBits() that follows the kind byte. */
+/** Decodes the output of encodeXorDoubles() that follows the kind byte. */
 function decodeBitGroups(reader: SeriesReader, count: number): Float64Array {
   const headers = readHeaders(reader, count);
   const bits = new Uint32Array(count * 2);
   let low = 0;
   let high = 0;
   let at = 0;
-  for (let start = 0; start < count; start += GROUP) {
-    const size = Math.min(GROUP, count - start);
-    const shift = headers[start / (GROUP / 2)] as number;
-    const width = headers[start / (GROUP / 2) + 1] as number;
+  for (let start = 0; start < count; start += PACK_GROUP_SIZE) {
+    const size = Math.min(PACK_GROUP_SIZE, count - start);
+    const shift = headers[start / (PACK_GROUP_SIZE / 2)] as number;
+    const width = headers[start / (PACK_GROUP_SIZE / 2) + 1] as number;
     unpackBits(at, size, width);
-    at += groupBytes(size, width);
+    at += packedGroupBytes(size, width);
     for (let i = 0; i < size; i++) {
       const lowBits = lows[i] as number;
       const highBits = highs[i] as number;
@@ -180,15 +188,15 @@ function decodeBitGroups(reader: SeriesReader, count: number): Float64Array {
 
 /** Returns the shift and width of each group, and loads the packed data for unpacking. */
 function readHeaders(reader: SeriesReader, count: number): Uint8Array {
-  const headers = new Uint8Array(Math.ceil(count / GROUP) * 2);
+  const headers = new Uint8Array(Math.ceil(count / PACK_GROUP_SIZE) * 2);
   let length = 0;
   for (let i = 0; i < headers.length; i += 2) {
     const shift = (headers[i] = reader.u8());
     const width = (headers[i + 1] = reader.u8());
-    if (shift > 63 || width > 64 - shift) throw corruption(`doubles have ${width} bits`);
-    length += groupBytes(Math.min(GROUP, count - (i / 2) * GROUP), width);
+    if (shift > 63 || width > 64 - shift) throw corruptPointsError(`doubles have ${width} bits`);
+    length += packedGroupBytes(Math.min(PACK_GROUP_SIZE, count - (i / 2) * PACK_GROUP_SIZE), width);
   }
-  load(reader.bytes, reader.at, length);
+  loadPackedBytes(reader.bytes, reader.at, length);
   reader.at += length;
   return headers;
 }
@@ -196,7 +204,7 @@ function readHeaders(reader: SeriesReader, count: number): Uint8Array {
 /** Unpacks one group into `lows` and `highs`. */
 function unpackBits(at: number, count: number, width: number): void {
   if (width === 0) lows.fill(0);
-  else unpack(lows, count, { at, width: Math.min(width, 32) });
+  else bitUnpack(lows, count, { at, width: Math.min(width, 32) });
   if (width <= 32) highs.fill(0);
-  else unpack(highs, count, { at: at + count * 4, width: width - 32 });
+  else bitUnpack(highs, count, { at: at + count * 4, width: width - 32 });
 }

@@ -91,14 +91,14 @@ export class IndexReader {
 const isBigEndian = new Uint8Array(Uint16Array.of(1).buffer)[0] === 0;
 
 /** Stores a row whose value is an array of little-endian 32-bit numbers. */
-export function putWords(tx: Transaction, key: Key, words: Uint32Array): void {
+export function putUint32Array(tx: Transaction, key: Key, words: Uint32Array): void {
   const bytes = tx.reserve(key, words.byteLength);
   bytes.set(new Uint8Array(words.buffer, words.byteOffset, words.byteLength));
   if (isBigEndian) bytes.swap32();
 }
 
-/** Returns a copy of the numbers that putWords() stored. */
-export function readWords(bytes: Uint8Array): Uint32Array {
+/** Returns a copy of the numbers that putUint32Array() stored. */
+export function readUint32Array(bytes: Uint8Array): Uint32Array {
   const words = new Uint32Array(bytes.length / 4);
   const copy = Buffer.from(words.buffer);
   copy.set(bytes);

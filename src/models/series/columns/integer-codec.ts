@@ -16,9 +16,17 @@
  * For widths above 32, the lower 32 bits of all numbers come first, followed by the upper bits.
  * Width 64 means unpacked doubles, and is used when the differences exceed the safe integers.
  */
-import { bitsOf, GROUP, groupBytes, load, loadedDoubles, pack, unpack } from "./bit-pack.ts";
+import {
+  bitWidthOf,
+  PACK_GROUP_SIZE,
+  packedGroupBytes,
+  loadPackedBytes,
+  loadedDoubles,
+  bitPack,
+  bitUnpack,
+} from "./bit-pack.ts";
 import type { SeriesReader, SeriesWriter } from "./series-bytes.ts";
-import { corruption } from "./series-bytes.ts";
+import { corruptPointsError } from "./series-bytes.ts";
 
 const CONSTANT = 0;
 const LINEAR = 1;
@@ -30,8 +38,8 @@ const U32 = 0x100000000;
 /** Deltas up to this size are exact in a double, and so is the difference of two such deltas. */
 const DELTA_MAX = 2 ** 52;
 
-const lows = new Uint32Array(GROUP);
-const highs = new Uint32Array(GROUP);
+const lows = new Uint32Array(PACK_GROUP_SIZE);
+const highs = new Uint32Array(PACK_GROUP_SIZE);
 
 /** How a group is packed. */
 interface Group {
@@ -55,8 +63,8 @@ export function encodeIntegers(writer: SeriesWriter, values: Float64Array, count
   writer.u8(GROUPS);
   writer.integer(first);
   const groups: Group[] = [];
-  for (let start = 0; start < count; start += GROUP) {
-    const group = groupOf(values, start, Math.min(start + GROUP, count));
+  for (let start = 0; start < count; start += PACK_GROUP_SIZE) {
+    const group = groupOf(values, start, Math.min(start + PACK_GROUP_SIZE, count));
     groups.push(group);
     writer.u8(group.width + (group.isDeltas ? DELTAS : 0));
     writer.integer(group.base);
@@ -102,7 +110,7 @@ function groupOf(values: Float64Array, start: number, end: number): Group {
 
 function bitsOfRange(min: number, max: number): number {
   const range = max - min;
-  return range <= Number.MAX_SAFE_INTEGER ? bitsOf(range) : RAW_WIDTH;
+  return range <= Number.MAX_SAFE_INTEGER ? bitWidthOf(range) : RAW_WIDTH;
 }
 
 function packGroup(writer: SeriesWriter, values: Float64Array, group: Group): void {
@@ -120,8 +128,8 @@ function packGroup(writer: SeriesWriter, values: Float64Array, group: Group): vo
     if (width > 32) highs[i] = number / U32;
     if (group.isDeltas) before = value;
   }
-  writer.raw(pack(lows, count, Math.min(width, 32)));
-  if (width > 32) writer.raw(pack(highs, count, width - 32));
+  writer.raw(bitPack(lows, count, Math.min(width, 32)));
+  if (width > 32) writer.raw(bitPack(highs, count, width - 32));
 }
 
 /** Decodes `count` integers that encodeIntegers() wrote. Throws CORRUPTION if they are invalid. */
@@ -135,31 +143,35 @@ export function decodeIntegers(reader: SeriesReader, count: number): Float64Arra
     for (let i = 0; i < count; i++) values[i] = first + i * step;
     return values;
   }
-  if (kind !== GROUPS) throw corruption(`unknown encoding ${kind} of integers`);
+  if (kind !== GROUPS) throw corruptPointsError(`unknown encoding ${kind} of integers`);
   decodeGroups(reader, values, first);
   return values;
 }
 
 function decodeGroups(reader: SeriesReader, values: Float64Array, first: number): void {
-  const groups = Math.ceil(values.length / GROUP);
+  const groups = Math.ceil(values.length / PACK_GROUP_SIZE);
   const kinds = new Uint8Array(groups);
   const bases = new Float64Array(groups);
   let length = 0;
   for (let i = 0; i < groups; i++) {
     const kind = reader.u8();
     const width = kind & (DELTAS - 1);
-    if (width > WIDTH_MAX && width !== RAW_WIDTH) throw corruption(`integers have ${width} bits`);
+    if (width > WIDTH_MAX && width !== RAW_WIDTH)
+      throw corruptPointsError(`integers have ${width} bits`);
     kinds[i] = kind;
     bases[i] = reader.safe();
-    length += groupBytes(Math.min(GROUP, values.length - i * GROUP), width);
+    length += packedGroupBytes(
+      Math.min(PACK_GROUP_SIZE, values.length - i * PACK_GROUP_SIZE),
+      width,
+    );
   }
-  load(reader.bytes, reader.at, length);
+  loadPackedBytes(reader.bytes, reader.at, length);
   reader.at += length;
   let before = first;
   let at = 0;
   for (let i = 0; i < groups; i++) {
-    const start = i * GROUP;
-    const count = Math.min(GROUP, values.length - start);
+    const start = i * PACK_GROUP_SIZE;
+    const count = Math.min(PACK_GROUP_SIZE, values.length - start);
     const kind = kinds[i] as number;
     const width = kind & (DELTAS - 1);
     const base = bases[i] as number;
@@ -171,7 +183,7 @@ function decodeGroups(reader: SeriesReader, values: Float64Array, first: number)
       else if (kind < DELTAS) addBase(values, group);
       if (kind >= DELTAS) addDeltas(values, group, { before, isWide: width > 32 });
     }
-    at += groupBytes(count, width);
+    at += packedGroupBytes(count, width);
     before = values[start + count - 1] as number;
   }
 }
@@ -179,13 +191,13 @@ function decodeGroups(reader: SeriesReader, values: Float64Array, first: number)
 /** Unpacks one group into `lows`, and also into `highs` if it is wider than 32 bits. */
 function unpackGroup(at: number, count: number, width: number): void {
   if (width === 0) lows.fill(0);
-  else unpack(lows, count, { at, width: Math.min(width, 32) });
-  if (width > 32) unpack(highs, count, { at: at + count * 4, width: width - 32 });
+  else bitUnpack(lows, count, { at, width: Math.min(width, 32) });
+  if (width > 32) bitUnpack(highs, count, { at: at + count * 4, width: width - 32 });
 }
 
 function copyRaw(values: Float64Array, start: number, raw: Float64Array): void {
   for (const value of raw) {
-    if (!Number.isSafeInteger(value)) throw corruption(`${value} is not an integer`);
+    if (!Number.isSafeInteger(value)) throw corruptPointsError(`${value} is not an integer`);
   }
   values.set(raw, start);
 }

@@ -13,7 +13,7 @@ export class MutableColumn {
   /** The values after widening. Unsigned integers are stored with the same bit pattern. */
   #bigs: BigInt64Array | undefined;
   #texts: string[] = [];
-  #set = 0;
+  #presentCount = 0;
 
   constructor(type: FieldType, count: number) {
     this.type = type;
@@ -58,8 +58,8 @@ export class MutableColumn {
 
   /** Returns the finished column, or undefined if no value was set. */
   finish(): Column | undefined {
-    if (this.#set === 0) return undefined;
-    const present = this.#set === this.#count ? undefined : this.#present;
+    if (this.#presentCount === 0) return undefined;
+    const present = this.#presentCount === this.#count ? undefined : this.#present;
     const { type } = this;
     if (type === fieldType.string) return { type, values: this.#texts, present };
     if (type === fieldType.integer) return { type, values: this.#bigs ?? this.#numbers, present };
@@ -74,6 +74,6 @@ export class MutableColumn {
   #mark(at: number): void {
     if (this.#present[at] === 1) return;
     this.#present[at] = 1;
-    this.#set++;
+    this.#presentCount++;
   }
 }

@@ -24,7 +24,7 @@ const FIRST_BYTES = 1024;
 const scratch = new DataView(new ArrayBuffer(8));
 const scratchBytes = new Uint8Array(scratch.buffer);
 
-export function corruption(what: string): CronosError {
+export function corruptPointsError(what: string): CronosError {
   return new CronosError("CORRUPTION", `Points cannot be read: ${what}`);
 }
 
@@ -55,7 +55,7 @@ export class SeriesWriter {
   /** Writes any 64-bit integer. */
   bigInteger(value: bigint): void {
     this.reserve(NUMBER_BYTES_MAX);
-    this.at = putBig(this.bytes, this.at, value);
+    this.at = putBigInteger(this.bytes, this.at, value);
   }
 
   /** Writes any double. */
@@ -86,7 +86,7 @@ export class SeriesWriter {
 
 /** Writes an integer at `at` and returns the next position. The caller must reserve the space. */
 export function putInteger(bytes: Uint8Array, at: number, value: number): number {
-  if (value >= SMALL_MAX || value < -SMALL_MAX) return putBig(bytes, at, BigInt(value));
+  if (value >= SMALL_MAX || value < -SMALL_MAX) return putBigInteger(bytes, at, BigInt(value));
   const z = (value << 1) ^ (value >> 31);
   if (z < 0xf0) {
     bytes[at] = z;
@@ -109,7 +109,7 @@ export function putInteger(bytes: Uint8Array, at: number, value: number): number
   return at + 5;
 }
 
-export function putBig(bytes: Uint8Array, at: number, value: bigint): number {
+export function putBigInteger(bytes: Uint8Array, at: number, value: bigint): number {
   scratch.setBigInt64(0, value, true);
   bytes[at] = 0xfa;
   bytes.set(scratchBytes, at + 1);
@@ -142,7 +142,7 @@ export class SeriesReader {
   }
 
   u8(): number {
-    if (this.at >= this.end) throw corruption("they end too early");
+    if (this.at >= this.end) throw corruptPointsError("they end too early");
     return this.bytes[this.at++] as number;
   }
 
@@ -165,10 +165,10 @@ export class SeriesReader {
 
   double(): number {
     if (this.at < this.end && this.bytes[this.at] === 0xfb) {
-      if (this.left < 9) throw corruption("they end too early");
+      if (this.left < 9) throw corruptPointsError("they end too early");
       const value = this.bytes.readDoubleLE(this.at + 1);
       this.at += 9;
-      if (Number.isNaN(value)) throw corruption("a value is not a number");
+      if (Number.isNaN(value)) throw corruptPointsError("a value is not a number");
       return value;
     }
     return this.count(-SMALL_MAX, SMALL_MAX);
@@ -183,13 +183,13 @@ export class SeriesReader {
   count(min: number, max: number): number {
     const value = this.integer();
     if (value >= min && value <= max) return value;
-    throw corruption(`${value} must be from ${min} to ${max}`);
+    throw corruptPointsError(`${value} must be from ${min} to ${max}`);
   }
 
   text(): string {
     const length = this.count(0, this.left);
     this.at += length;
-    if (this.at > this.end) throw corruption("they end too early");
+    if (this.at > this.end) throw corruptPointsError("they end too early");
     return this.bytes.toString("utf8", this.at - length, this.at);
   }
 
@@ -202,14 +202,14 @@ export class SeriesReader {
     let z = 0;
     if (first < 0xf8) z = ((first - 0xf0) << 8) | this.u8();
     else if (first === 0xf8) z = this.u8() | (this.u8() << 8);
-    else if (first !== 0xf9) throw corruption(`no number begins with ${first}`);
+    else if (first !== 0xf9) throw corruptPointsError(`no number begins with ${first}`);
     else z = (this.u8() | (this.u8() << 8) | (this.u8() << 16) | (this.u8() << 24)) >>> 0;
     return (z >>> 1) ^ -(z & 1);
   }
 
   #take(count: number): Buffer {
     const start = this.at;
-    if (count > this.end - start) throw corruption("they end too early");
+    if (count > this.end - start) throw corruptPointsError("they end too early");
     this.at = start + count;
     return this.bytes.subarray(start, this.at);
   }

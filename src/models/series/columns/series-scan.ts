@@ -46,7 +46,7 @@ export interface PointBatch {
   summary(field: number): ColumnSummary | "absent" | undefined;
 }
 
-export interface SeriesPlace {
+export interface SeriesLocation {
   readonly policyId: number;
   readonly measurementId: number;
   readonly seriesId: number;
@@ -57,6 +57,6 @@ export interface SeriesView {
    * Returns the points of a series with the given fields. A batch may include points that have none
    * of these fields. With an empty field list, the scan returns only the times of all points.
    */
-  scan(series: SeriesPlace, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch>;
+  scan(series: SeriesLocation, fieldIds: readonly number[], range: ScanRange): Iterable<PointBatch>;
   release(): void;
 }

@@ -21,7 +21,7 @@ export interface NumberSummary {
 /**
  * Summarizes the first `count` numbers. Returns undefined if they are too few to need a summary.
  */
-export function summarise(values: Float64Array, count: number): NumberSummary | undefined {
+export function summarizeNumbers(values: Float64Array, count: number): NumberSummary | undefined {
   if (count < SUMMARY_VALUES_MIN) return undefined;
   let min = values[0] as number;
   let max = min;
@@ -39,7 +39,7 @@ export function summarise(values: Float64Array, count: number): NumberSummary | 
 }
 
 /** Reads the summary of a column from a block's directory. */
-export function summaryOf(
+export function readColumnSummary(
   reader: SeriesReader,
   column: { readonly kind: number; readonly count: number },
 ): ColumnSummary | undefined {

@@ -5,7 +5,7 @@
  *            1  dictionary: entry count, entries (length, UTF-8), indexes (integer-codec.ts)
  */
 import { decodeIntegers, encodeIntegers } from "./integer-codec.ts";
-import { corruption } from "./series-bytes.ts";
+import { corruptPointsError } from "./series-bytes.ts";
 import type { SeriesReader, SeriesWriter } from "./series-bytes.ts";
 
 const PLAIN = 0;
@@ -17,7 +17,7 @@ const DICTIONARY = 1;
 const REPEATED_MAX = 64 * 1024;
 
 /** Writes a non-empty list of strings. */
-export function encodeTexts(writer: SeriesWriter, texts: readonly string[]): void {
+export function encodeStringColumn(writer: SeriesWriter, texts: readonly string[]): void {
   const numbers = new Map<string, number>();
   let repeated = 0;
   for (const text of texts) {
@@ -42,23 +42,23 @@ export function encodeTexts(writer: SeriesWriter, texts: readonly string[]): voi
   encodeIntegers(writer, ofTexts, texts.length);
 }
 
-/** Decodes the output of encodeTexts(). Throws CORRUPTION if it is invalid. */
-export function decodeTexts(reader: SeriesReader, count: number): string[] {
+/** Decodes the output of encodeStringColumn(). Throws CORRUPTION if it is invalid. */
+export function decodeStringColumn(reader: SeriesReader, count: number): string[] {
   const kind = reader.u8();
   if (kind === PLAIN) return decodePlain(reader, count);
-  if (kind !== DICTIONARY) throw corruption(`unknown encoding ${kind} of strings`);
+  if (kind !== DICTIONARY) throw corruptPointsError(`unknown encoding ${kind} of strings`);
   const size = reader.count(1, count);
   const dictionary = Array.from({ length: size }, () => reader.text());
   return Array.from(decodeIntegers(reader, count), (number) => {
     const text = dictionary[number];
-    if (text === undefined) throw corruption(`string ${number} is not in the dictionary`);
+    if (text === undefined) throw corruptPointsError(`string ${number} is not in the dictionary`);
     return text;
   });
 }
 
 function decodePlain(reader: SeriesReader, count: number): string[] {
   return Array.from(decodeIntegers(reader, count), (length) => {
-    if (length < 0 || length > reader.left) throw corruption("strings end too early");
+    if (length < 0 || length > reader.left) throw corruptPointsError("strings end too early");
     return reader.raw(length).toString("utf8");
   });
 }

@@ -8,9 +8,9 @@ import { keyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { IndexReader, IndexWriter } from "../columns/index-bytes.ts";
-import { countKey, goneOf, prefixEnd } from "./index-rows.ts";
+import { seriesCountKey, measurementTombstonesPrefix, prefixEnd } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
-import { noSeries, uniteIds } from "./series-ids.ts";
+import { emptySeriesIds, unionIds } from "./series-ids.ts";
 
 /** The numbers of live series (`count`) and tombstones (`gone`) of a measurement. */
 export interface SeriesCounts {
@@ -18,51 +18,52 @@ export interface SeriesCounts {
   readonly gone: number;
 }
 
-export const noCounts: SeriesCounts = { count: 0, gone: 0 };
+export const zeroSeriesCounts: SeriesCounts = { count: 0, gone: 0 };
 
-export function putCounts(
+export function putSeriesCounts(
   tx: Transaction,
   measurementId: number,
   { count, gone }: SeriesCounts,
 ): void {
-  const bytes = tx.reserve(countKey(measurementId), 8);
+  const bytes = tx.reserve(seriesCountKey(measurementId), 8);
   bytes.writeUInt32LE(count, 0);
   bytes.writeUInt32LE(gone, 4);
 }
 
-export function readCounts(value: Uint8Array | undefined): SeriesCounts {
-  if (value === undefined) return noCounts;
+export function readSeriesCounts(value: Uint8Array | undefined): SeriesCounts {
+  if (value === undefined) return zeroSeriesCounts;
   const bytes = Buffer.from(value.buffer, value.byteOffset, value.byteLength);
   return { count: bytes.readUInt32LE(0), gone: bytes.readUInt32LE(4) };
 }
 
 /** Stores tombstones for `ids`, which must be ascending and must not have tombstones yet. */
-export function putGone(tx: Transaction, measurementId: number, ids: SeriesIds): void {
+export function putSeriesTombstones(tx: Transaction, measurementId: number, ids: SeriesIds): void {
   const writer = new IndexWriter();
   let before = 0;
   for (const id of ids) {
     writer.leb(id - before);
     before = id;
   }
-  tx.put(goneOf(measurementId) + keyU32(ids[0] as number), writer.written());
+  tx.put(measurementTombstonesPrefix(measurementId) + keyU32(ids[0] as number), writer.written());
 }
 
 /** The ids of deleted series, and the keys of their tombstone rows. */
-export interface Gone {
+export interface SeriesTombstones {
   readonly ids: SeriesIds;
   readonly keys: readonly Key[];
 }
 
-export function readGone(view: ReadView, measurementId: number): Gone {
-  if (readCounts(view.get(countKey(measurementId))).gone === 0) return { ids: noSeries, keys: [] };
-  const prefix = goneOf(measurementId);
+export function readSeriesTombstones(view: ReadView, measurementId: number): SeriesTombstones {
+  if (readSeriesCounts(view.get(seriesCountKey(measurementId))).gone === 0)
+    return { ids: emptySeriesIds, keys: [] };
+  const prefix = measurementTombstonesPrefix(measurementId);
   const sets: SeriesIds[] = [];
   const keys: Key[] = [];
   for (const [key, bytes] of view.range(prefix, prefixEnd(prefix))) {
     keys.push(key);
     sets.push(decodeIds(bytes));
   }
-  return { ids: uniteIds(sets), keys };
+  return { ids: unionIds(sets), keys };
 }
 
 function decodeIds(bytes: Uint8Array): SeriesIds {

@@ -26,8 +26,8 @@ import { mixBits } from "../../../base/mix-bits.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { ENTRY_BYTES, ENTRY_WORDS, HashTable } from "./hash-table.ts";
-import type { HashedSeries, IsSeries } from "./hash-table.ts";
-import { putWords, readWords } from "../columns/index-bytes.ts";
+import type { HashedSeries, SeriesMatcher } from "./hash-table.ts";
+import { putUint32Array, readUint32Array } from "../columns/index-bytes.ts";
 import {
   hashBucketKey,
   hashLayoutKey,
@@ -45,7 +45,7 @@ const BUCKET_ENTRIES = 384;
 const FILTER_BITS = 12;
 /** The number of entries that one merge operation processes. */
 const STEP_ENTRIES = 24 * 1024;
-const GONE = 0x80000000;
+const DELETED_FLAG = 0x80000000;
 
 interface Layout {
   /** The number of hash bits that select a bucket. Buckets before `done` already use `nextBits`. */
@@ -61,7 +61,7 @@ interface Layout {
 const emptyLayout: Layout = { bits: 0, nextBits: 0, done: 0, until: 0, count: 0 };
 
 /** The state of a merge in progress, which covers the oldest entries of the in-memory table. */
-interface Merging {
+interface MergeState {
   readonly entries: number;
   /** The entry indexes sorted by bucket, and the position in `order` where each bucket starts. */
   readonly order: Uint32Array;
@@ -91,7 +91,7 @@ export class HashIndex {
   #layout = emptyLayout;
   /** Bloom filter of all hashes in buckets. */
   #filter: Uint32Array | undefined;
-  #merging: Merging | undefined;
+  #merging: MergeState | undefined;
   /** The number of table entries that belong to a merge that an earlier process started. */
   #begunEntries = 0;
 
@@ -110,7 +110,7 @@ export class HashIndex {
     this.#begunEntries = 0;
     for (const [key, bytes] of view.range(newHashesPrefix, prefixEnd(newHashesPrefix))) {
       const sequence = readKeyU32(key, newHashesPrefix.length);
-      const words = readWords(bytes);
+      const words = readUint32Array(bytes);
       for (let at = 0; at < words.length; at += ENTRY_WORDS) {
         const [hash = 0, measurementId = 0, seriesId = 0] = words.subarray(at, at + ENTRY_WORDS);
         this.#table.add({ hash, measurementId, seriesId });
@@ -123,7 +123,7 @@ export class HashIndex {
   }
 
   /** Returns the id of the series with this hash and measurement that `isSeries` accepts, or 0. */
-  find(view: ReadView, { hash, measurementId }: HashPlace, isSeries: IsSeries): number {
+  find(view: ReadView, { hash, measurementId }: HashLookupKey, isSeries: SeriesMatcher): number {
     const seriesId = this.#table.find(hash, measurementId, isSeries);
     if (seriesId !== 0 || this.#layout.count === 0) return seriesId;
     if (this.#filter !== undefined && !bloomFilterMayContain(this.#filter, hash, mixBits(hash)))
@@ -158,14 +158,14 @@ export class HashIndex {
 
   /** Marks a series as deleted, so that the next merge drops its entry. */
   remove({ hash, measurementId, seriesId }: HashedSeries): void {
-    this.#table.add({ hash, measurementId: (measurementId | GONE) >>> 0, seriesId });
+    this.#table.add({ hash, measurementId: (measurementId | DELETED_FLAG) >>> 0, seriesId });
   }
 
   /** Writes the pending additions and removals as one row. */
   flush(tx: Transaction): void {
     const words = this.#table.words.subarray(this.#written * ENTRY_WORDS);
     if (words.length === 0) return;
-    putWords(tx, newHashesKey(this.#sequence++), words);
+    putUint32Array(tx, newHashesKey(this.#sequence++), words);
     this.#written = this.#table.count;
   }
 
@@ -194,11 +194,16 @@ export class HashIndex {
       this.#merging = merging;
     });
     if (done < end) {
-      this.#become(tx, { ...layout, done, count });
+      this.#saveLayout(tx, { ...layout, done, count });
       return false;
     }
     tx.deleteRange(newHashesPrefix, newHashesKey(layout.until));
-    this.#become(tx, { ...emptyLayout, bits: layout.nextBits, nextBits: layout.nextBits, count });
+    this.#saveLayout(tx, {
+      ...emptyLayout,
+      bits: layout.nextBits,
+      nextBits: layout.nextBits,
+      count,
+    });
     tx.onApplied(() => {
       this.#table.dropFirst(merging.entries);
       this.#written -= merging.entries;
@@ -208,9 +213,9 @@ export class HashIndex {
     return true;
   }
 
-  #become(tx: Transaction, layout: Layout): void {
+  #saveLayout(tx: Transaction, layout: Layout): void {
     const { bits, nextBits, done, until, count } = layout;
-    putWords(tx, hashLayoutKey, Uint32Array.of(bits, nextBits, done, until, count));
+    putUint32Array(tx, hashLayoutKey, Uint32Array.of(bits, nextBits, done, until, count));
     tx.onApplied(() => {
       this.#layout = layout;
     });
@@ -224,7 +229,7 @@ export class HashIndex {
     return { bits: count === 0 ? nextBits : bits, nextBits, done: 0, until: this.#sequence, count };
   }
 
-  #begin({ bits, done, count }: Layout, isBegun: boolean): Merging {
+  #begin({ bits, done, count }: Layout, isBegun: boolean): MergeState {
     const entries = isBegun ? this.#begunEntries : this.#table.count;
     const { words } = this.#table;
     const starts = new Uint32Array(2 ** bits + 1);
@@ -252,7 +257,7 @@ export class HashIndex {
   #mergeBucket(
     tx: Transaction,
     { bits, nextBits, done }: Layout,
-    { order, starts, filter }: Merging,
+    { order, starts, filter }: MergeState,
   ): { readonly before: number; readonly after: number } {
     const key = hashBucketKey(lowestHash(done, bits));
     const old = tx.get(key);
@@ -267,9 +272,10 @@ export class HashIndex {
     const before = (old?.length ?? 0) / ENTRY_BYTES;
     const after = entries.length / ENTRY_WORDS;
     if (bits === nextBits && added.length === 0 && after === before) return { before, after };
-    for (const [place, part] of cut(entries, bits, nextBits).entries()) {
+    for (const [place, part] of splitBucket(entries, bits, nextBits).entries()) {
       const first = done * 2 ** (nextBits - bits);
-      if (part.length > 0) putWords(tx, hashBucketKey(lowestHash(first + place, nextBits)), part);
+      if (part.length > 0)
+        putUint32Array(tx, hashBucketKey(lowestHash(first + place, nextBits)), part);
       else if (place === 0 && old !== undefined) tx.delete(key);
     }
     return { before, after };
@@ -281,14 +287,14 @@ export class HashIndex {
     const gone = new Set<number>();
     for (const entry of added) {
       const at = entry * ENTRY_WORDS;
-      if ((words[at + 1] as number) >= GONE) gone.add(words[at + 2] as number);
+      if ((words[at + 1] as number) >= DELETED_FLAG) gone.add(words[at + 2] as number);
     }
     const merged = new Uint32Array(old.length / 4 + added.length * ENTRY_WORDS);
     let end = 0;
     let alive = 0;
     const push = (hash: number, measurementId: number, seriesId: number): void => {
       if (measurementId !== alive) {
-        if (measurementId >= GONE || !this.#isAlive(measurementId)) return;
+        if (measurementId >= DELETED_FLAG || !this.#isAlive(measurementId)) return;
         alive = measurementId;
       }
       if (gone.size > 0 && gone.has(seriesId)) return;
@@ -297,7 +303,7 @@ export class HashIndex {
       merged[end + 2] = seriesId;
       end += ENTRY_WORDS;
     };
-    const stored = readWords(old);
+    const stored = readUint32Array(old);
     for (let at = 0; at < stored.length; at += ENTRY_WORDS) {
       push(stored[at] as number, stored[at + 1] as number, stored[at + 2] as number);
     }
@@ -318,7 +324,7 @@ export class HashIndex {
 }
 
 /** The hash and measurement id by which a series is looked up. */
-export type HashPlace = Omit<HashedSeries, "seriesId">;
+export type HashLookupKey = Omit<HashedSeries, "seriesId">;
 
 const noBytes = new Uint8Array(0);
 
@@ -331,7 +337,7 @@ function lowestHash(bucket: number, bits: number): number {
 }
 
 /** Splits a bucket's entries into the smaller buckets that `nextBits` selects. */
-function cut(entries: Uint32Array, bits: number, nextBits: number): readonly Uint32Array[] {
+function splitBucket(entries: Uint32Array, bits: number, nextBits: number): readonly Uint32Array[] {
   if (bits === nextBits) return [entries];
   const last = 2 ** (nextBits - bits) - 1;
   const lengths = new Array<number>(last + 1).fill(0);
@@ -354,6 +360,6 @@ function cut(entries: Uint32Array, bits: number, nextBits: number): readonly Uin
 function readLayout(view: ReadView): Layout {
   const bytes = view.get(hashLayoutKey);
   if (bytes === undefined) return emptyLayout;
-  const [bits = 0, nextBits = 0, done = 0, until = 0, count = 0] = readWords(bytes);
+  const [bits = 0, nextBits = 0, done = 0, until = 0, count = 0] = readUint32Array(bytes);
   return { bits, nextBits, done, until, count };
 }

@@ -19,7 +19,7 @@ export interface HashedSeries {
 }
 
 /** Returns whether a series with a matching hash is really the series being looked up. */
-export type IsSeries = (seriesId: number) => boolean;
+export type SeriesMatcher = (seriesId: number) => boolean;
 
 export class HashTable {
   #entries = new Uint32Array(FIRST_ENTRIES * ENTRY_WORDS);
@@ -46,7 +46,7 @@ export class HashTable {
   }
 
   /** Returns the id of the series with this hash and measurement that `isSeries` accepts, or 0. */
-  find(hash: number, measurementId: number, isSeries: IsSeries): number {
+  find(hash: number, measurementId: number, isSeries: SeriesMatcher): number {
     const entries = this.#entries;
     const slots = this.#slots;
     const mask = slots.length - 1;

@@ -42,11 +42,11 @@ const bucketPrefix = indexPrefix + keyU8(1);
 const tagsPrefix = indexPrefix + keyU8(2);
 const segmentPrefix = indexPrefix + keyU8(3);
 const segmentBlockPrefix = indexPrefix + keyU8(4);
-export const countPrefix: Key = indexPrefix + keyU8(5);
+export const seriesCountPrefix: Key = indexPrefix + keyU8(5);
 export const newHashesPrefix: Key = indexPrefix + keyU8(6);
 export const hashLayoutKey: Key = indexPrefix + keyU8(7);
-const gonePrefix = indexPrefix + keyU8(8);
-export const renamedPrefix: Key = indexPrefix + keyU8(9);
+const tombstonePrefix = indexPrefix + keyU8(8);
+export const renamedTagsPrefix: Key = indexPrefix + keyU8(9);
 
 export function hashBucketKey(lowestHash: number): Key {
   return joinKey(bucketPrefix, keyU32(lowestHash));
@@ -62,41 +62,41 @@ export function tagsKey(measurementId: number, seriesId: number): Key {
 }
 
 /** Returns the key prefix of all segments of a measurement. */
-export function segmentsOfMeasurement(measurementId: number): Key {
+export function measurementSegmentsPrefix(measurementId: number): Key {
   return segmentPrefix + keyU32(measurementId);
 }
 
 /** Returns the key prefix of all segments of a tag. `key` is a binary string. */
-export function segmentsOf(measurementId: number, key: string): Key {
-  return segmentsOfMeasurement(measurementId) + keyPart(key);
+export function tagSegmentsPrefix(measurementId: number, key: string): Key {
+  return measurementSegmentsPrefix(measurementId) + encodeTagKeyPart(key);
 }
 
 /** Extracts the measurement id from a segment key prefix. */
-export function measurementOfSegments(prefix: Key): number {
+export function readSegmentMeasurementId(prefix: Key): number {
   return readKeyU32(prefix, segmentPrefix.length);
 }
 
 /** Returns the key prefix of a segment's blocks. */
-export function blocksOfSegment(segmentKey: Key): Key {
+export function segmentBlocksPrefix(segmentKey: Key): Key {
   return segmentBlockPrefix + segmentKey.slice(segmentPrefix.length);
 }
 
-export function countKey(measurementId: number): Key {
-  return countPrefix + keyU32(measurementId);
+export function seriesCountKey(measurementId: number): Key {
+  return seriesCountPrefix + keyU32(measurementId);
 }
 
-export function goneOf(measurementId: number): Key {
-  return gonePrefix + keyU32(measurementId);
+export function measurementTombstonesPrefix(measurementId: number): Key {
+  return tombstonePrefix + keyU32(measurementId);
 }
 
-export function renamedKey(measurementId: number): Key {
-  return renamedPrefix + keyU32(measurementId);
+export function renamedTagsKey(measurementId: number): Key {
+  return renamedTagsPrefix + keyU32(measurementId);
 }
 
 /** Returns the key prefixes of a measurement's rows, one for each kind of row. */
 export function measurementPrefixes(measurementId: number): readonly Key[] {
-  const lists = [tagsPrefix, segmentPrefix, segmentBlockPrefix, gonePrefix];
-  const kinds = [...lists, countPrefix, renamedPrefix];
+  const lists = [tagsPrefix, segmentPrefix, segmentBlockPrefix, tombstonePrefix];
+  const kinds = [...lists, seriesCountPrefix, renamedTagsPrefix];
   return kinds.map((kind) => kind + keyU32(measurementId));
 }
 
@@ -106,7 +106,7 @@ export function prefixEnd(prefix: Key): Key {
 }
 
 /** Encodes a tag key, given as a binary string, for use in a row key. */
-export function keyPart(binary: string): Key {
+export function encodeTagKeyPart(binary: string): Key {
   const whole = keyBytes(binary);
   if (whole.length <= PART_BYTES_MAX) return whole;
   // Do not truncate inside an escape sequence, because its 00 byte would terminate the part.
@@ -115,8 +115,8 @@ export function keyPart(binary: string): Key {
   return `${cut}\x00\x02${sha256(binary)}`;
 }
 
-/** Returns the tag key if keyPart() would truncate it, and "" otherwise. */
-export function cutName(binary: string): string {
+/** Returns the tag key if encodeTagKeyPart() would truncate it, and "" otherwise. */
+export function tagKeyIfTruncated(binary: string): string {
   const isCut = binary.length * 2 > PART_BYTES_MAX && keyBytes(binary).length > PART_BYTES_MAX;
   return isCut ? binary : "";
 }
@@ -126,7 +126,7 @@ const SHA_BYTES = 32;
 /**
  * Decodes the tag key at `at` and returns where it ends. `bytes` is undefined if it was truncated.
  */
-export function readKeyPart(key: Key, at: number): { bytes: string | undefined; next: number } {
+export function readTagKeyPart(key: Key, at: number): { bytes: string | undefined; next: number } {
   let end = at;
   for (;;) {
     end = key.indexOf("\x00", end);

@@ -2,9 +2,9 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
-import { segmentsOf } from "./index-rows.ts";
-import { MergedValues } from "./merged-values.ts";
-import { noSeries } from "./series-ids.ts";
+import { tagSegmentsPrefix } from "./index-rows.ts";
+import { TagValueCursor } from "./merged-values.ts";
+import { emptySeriesIds } from "./series-ids.ts";
 import { idsWithValue, readTagSegments, TagSegmentWriter } from "./tag-segment.ts";
 
 /** The values share long prefixes, so that separators are truncated. */
@@ -23,7 +23,7 @@ test("segments return the series of each value, both separately and merged", asy
     for (const [number, values] of runs.entries()) {
       const sorted = new Map(values.toSorted(([a], [b]) => (a < b ? -1 : 1)));
       shard.run((tx) => {
-        const writer = new TagSegmentWriter(`${segmentsOf(1, "k")}000${number}`, "");
+        const writer = new TagSegmentWriter(`${tagSegmentsPrefix(1, "k")}000${number}`, "");
         for (const [each, count] of sorted) {
           const ids = expected.get(each) ?? [];
           expected.set(each, ids);
@@ -36,11 +36,11 @@ test("segments return the series of each value, both separately and merged", asy
       });
     }
     const { tip } = shard;
-    const read = readTagSegments(tip, segmentsOf(1, "k"));
+    const read = readTagSegments(tip, tagSegmentsPrefix(1, "k"));
     const idsOf = (each: string) => idsWithValue(tip, read, each).flatMap((ids) => [...ids]);
     for (const [each, ids] of expected) assert.deepEqual(idsOf(each), ids);
     assert.deepEqual(idsOf(other), expected.get(other) ?? []);
-    const merged = new MergedValues(tip, read, noSeries);
+    const merged = new TagValueCursor(tip, read, emptySeriesIds);
     const values: [string, number[]][] = [];
     while (merged.next()) {
       const { firstId } = merged;

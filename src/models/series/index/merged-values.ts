@@ -2,11 +2,11 @@
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { MergedCursors } from "../../segments/merged-cursors.ts";
 import type { SeriesIds } from "./series-ids.ts";
-import { subtractIds, uniteIds } from "./series-ids.ts";
+import { subtractIds, unionIds } from "./series-ids.ts";
 import type { TagSegment, TagSegmentCursor } from "./tag-segment.ts";
-import { mergedEntries } from "./tag-segment.ts";
+import { mergedSegmentEntries } from "./tag-segment.ts";
 
-export class MergedValues {
+export class TagValueCursor {
   readonly #view: ReadView;
   readonly #entries: MergedCursors<TagSegmentCursor>;
   readonly #gone: SeriesIds;
@@ -16,7 +16,7 @@ export class MergedValues {
   /** The segments must not change in `view` during the iteration. */
   constructor(view: ReadView, segments: readonly TagSegment[], gone: SeriesIds) {
     this.#view = view;
-    this.#entries = mergedEntries(view, segments);
+    this.#entries = mergedSegmentEntries(view, segments);
     this.#gone = gone;
   }
 
@@ -61,6 +61,6 @@ export class MergedValues {
       sets.push(ids);
       entries.advance(this.#view);
     }
-    return subtractIds(uniteIds(sets), this.#gone);
+    return subtractIds(unionIds(sets), this.#gone);
   }
 }

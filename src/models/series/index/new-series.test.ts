@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
-import { segmentsOf } from "./index-rows.ts";
-import { NewSeries } from "./new-series.ts";
+import { tagSegmentsPrefix } from "./index-rows.ts";
+import { NewSeriesBuffer } from "./new-series.ts";
 import type { UnknownSeries } from "./new-series.ts";
 import type { Tag } from "./series-tags.ts";
 import { StoredTags } from "./stored-tags.ts";
@@ -12,9 +12,9 @@ function unknown(measurementId: number, ...tags: Tag[]): UnknownSeries {
   return { measurementId, tags, hash: 0 };
 }
 
-test("NewSeries writes tags, and segments for each tag of each measurement", async () => {
+test("NewSeriesBuffer writes tags, and segments for each tag of each measurement", async () => {
   const { shard } = await openTestShard();
-  const made = new NewSeries();
+  const made = new NewSeriesBuffer();
   const series = [
     unknown(1),
     unknown(1, ["h", "a"], ["r", "x"]),
@@ -33,7 +33,7 @@ test("NewSeries writes tags, and segments for each tag of each measurement", asy
     assert.equal(made.tagsOf(2), undefined);
   });
   const idsOf = (measurementId: number, key: string, value: string): number[] => {
-    const segments = readTagSegments(shard.tip, segmentsOf(measurementId, key));
+    const segments = readTagSegments(shard.tip, tagSegmentsPrefix(measurementId, key));
     return idsWithValue(shard.tip, segments, value).flatMap((ids) => [...ids]);
   };
   assert.equal(prefixes.length, 8);
@@ -52,9 +52,9 @@ test("NewSeries writes tags, and segments for each tag of each measurement", asy
   assert.deepEqual(stored.get(shard.tip, 2, 3), undefined);
 });
 
-test("NewSeries packs series that are created one at a time into shared rows", async () => {
+test("NewSeriesBuffer packs series that are created one at a time into shared rows", async () => {
   const { shard } = await openTestShard();
-  const made = new NewSeries();
+  const made = new NewSeriesBuffer();
   for (let id = 1; id <= 200; id++) {
     shard.run((tx) => {
       made.add(unknown(1, ["id", `${id}`]), id, id > 1);

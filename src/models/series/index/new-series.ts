@@ -6,7 +6,7 @@ import type { Key } from "../../../base/key.ts";
 import { keyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { IndexWriter } from "../columns/index-bytes.ts";
-import { cutName, segmentsOf, tagsKey } from "./index-rows.ts";
+import { tagKeyIfTruncated, tagSegmentsPrefix, tagsKey } from "./index-rows.ts";
 import type { Tag } from "./series-tags.ts";
 import { readSeriesId } from "./stored-tags.ts";
 import { BLOCK_SERIES_MAX, readTagBlock, writeTagBlock } from "./tag-block.ts";
@@ -36,7 +36,7 @@ export interface NewSegments {
   readonly onSegment: (prefix: Key) => void;
 }
 
-export class NewSeries {
+export class NewSeriesBuffer {
   readonly #additions = new Map<number, Addition>();
   readonly #writer = new IndexWriter();
   /** The tags of all buffered series, indexed by series id minus `#firstId`. */
@@ -64,10 +64,10 @@ export class NewSeries {
     for (const [measurementId, { isOld, series }] of this.#additions) {
       this.#writeTags(tx, measurementId, isOld ? withLastBlock(tx, measurementId, series) : series);
       for (const [key, values] of valuesOf(series)) {
-        const prefix = segmentsOf(measurementId, key);
+        const prefix = tagSegmentsPrefix(measurementId, key);
         writeSegment(
           tx,
-          new TagSegmentWriter(prefix + keyU32(segments.number), cutName(key)),
+          new TagSegmentWriter(prefix + keyU32(segments.number), tagKeyIfTruncated(key)),
           values,
         );
         segments.onSegment(prefix);

@@ -4,12 +4,12 @@
  */
 import type { Key } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
-import { putGone } from "./gone-series.ts";
+import { putSeriesTombstones } from "./gone-series.ts";
 import type { HashIndex } from "./hash-index.ts";
 import { IndexWriter } from "../columns/index-bytes.ts";
 import { tagsKey } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
-import { hasId, placeOf } from "./series-ids.ts";
+import { hasId, lowerBoundOfId } from "./series-ids.ts";
 import { TagsHasher } from "./series-tags.ts";
 import { readSeriesId } from "./stored-tags.ts";
 import { readTagBlock, writeTagBlock } from "./tag-block.ts";
@@ -37,7 +37,7 @@ export function removeSeriesRows(
     hashes.remove({ hash: hasher.hash(measurementId, tags), measurementId, seriesId: id });
     gone.push(id);
   });
-  if (gone.length > 0) putGone(tx, measurementId, Uint32Array.from(gone));
+  if (gone.length > 0) putSeriesTombstones(tx, measurementId, Uint32Array.from(gone));
   return gone.length;
 }
 
@@ -82,8 +82,8 @@ function* blocksWith(
     let next = at + 1;
     for (const [key, bytes] of tx.range(start, tagsKey(measurementId, last + 1), { limit })) {
       const series = readTagBlock(readSeriesId(key), bytes);
-      const from = placeOf(ids, series[0]?.id ?? 0);
-      next = Math.max(next, placeOf(ids, (series.at(-1)?.id ?? 0) + 1));
+      const from = lowerBoundOfId(ids, series[0]?.id ?? 0);
+      next = Math.max(next, lowerBoundOfId(ids, (series.at(-1)?.id ?? 0) + 1));
       if (from < next && (ids[from] ?? 0) <= (series.at(-1)?.id ?? 0)) yield { key, series };
     }
     if (isDense) return;

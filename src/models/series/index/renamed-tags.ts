@@ -11,7 +11,7 @@ import { readKeyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { jsonBytes, readJson } from "../catalog/catalog-rows.ts";
-import { prefixEnd, renamedKey, renamedPrefix } from "./index-rows.ts";
+import { prefixEnd, renamedTagsKey, renamedTagsPrefix } from "./index-rows.ts";
 import { sortedTags } from "./series-tags.ts";
 import type { Tag } from "./series-tags.ts";
 
@@ -28,8 +28,8 @@ export class RenamedTags {
 
   rebuild(view: ReadView): void {
     this.#names.clear();
-    for (const [key, bytes] of view.range(renamedPrefix, prefixEnd(renamedPrefix))) {
-      this.#names.set(readKeyU32(key, renamedPrefix.length), namesOf(readJson<Tag[]>(bytes)));
+    for (const [key, bytes] of view.range(renamedTagsPrefix, prefixEnd(renamedTagsPrefix))) {
+      this.#names.set(readKeyU32(key, renamedTagsPrefix.length), namesOf(readJson<Tag[]>(bytes)));
     }
   }
 
@@ -59,8 +59,8 @@ export class RenamedTags {
     stored.set(to, this.stored(measurementId, from));
     stored.set(from, this.stored(measurementId, to));
     const pairs = [...stored].filter(([name, as]) => name !== as);
-    if (pairs.length === 0) tx.delete(renamedKey(measurementId));
-    else tx.put(renamedKey(measurementId), jsonBytes(pairs));
+    if (pairs.length === 0) tx.delete(renamedTagsKey(measurementId));
+    else tx.put(renamedTagsKey(measurementId), jsonBytes(pairs));
     this.#names.set(measurementId, namesOf(pairs));
     tx.onUndone(() => this.#restore(measurementId, before));
   }

@@ -5,13 +5,13 @@
 
 export type SeriesIds = Uint32Array;
 
-export const noSeries: SeriesIds = new Uint32Array(0);
+export const emptySeriesIds: SeriesIds = new Uint32Array(0);
 
 /** If one set is this many times smaller than the other, binary search replaces a linear merge. */
 const SPARSE = 16;
 
 /** Returns the first index at or after `low` whose id is not less than `id`. */
-export function placeOf(ids: SeriesIds, id: number, low = 0): number {
+export function lowerBoundOfId(ids: SeriesIds, id: number, low = 0): number {
   let high = ids.length;
   while (low < high) {
     const middle = (low + high) >>> 1;
@@ -31,7 +31,7 @@ export function ascendingIds(ids: Iterable<number>): SeriesIds {
 }
 
 export function hasId(ids: SeriesIds, id: number): boolean {
-  return ids[placeOf(ids, id)] === id;
+  return ids[lowerBoundOfId(ids, id)] === id;
 }
 
 /** Returns the ids that are in both sets. */
@@ -43,7 +43,7 @@ export function intersectIds(a: SeriesIds, b: SeriesIds): SeriesIds {
   let at = 0;
   for (let i = 0; i < few.length; i++) {
     const id = few[i] as number;
-    if (isSparse) at = placeOf(many, id, at);
+    if (isSparse) at = lowerBoundOfId(many, id, at);
     else while (at < many.length && (many[at] as number) < id) at++;
     if (at === many.length) break;
     if (many[at] === id) both[count++] = id;
@@ -60,7 +60,7 @@ export function subtractIds(a: SeriesIds, b: SeriesIds): SeriesIds {
   let at = 0;
   for (let i = 0; i < a.length; i++) {
     const id = a[i] as number;
-    if (isSparse) at = placeOf(b, id, at);
+    if (isSparse) at = lowerBoundOfId(b, id, at);
     else while (at < b.length && (b[at] as number) < id) at++;
     if (b[at] !== id) rest[count++] = id;
   }
@@ -73,7 +73,7 @@ const BITS_FROM = 4096;
 const SPARSE_MAX = 256;
 
 /** Sorts and deduplicates ids, using a bitmap if they are dense enough. */
-function throughBits(ids: SeriesIds): SeriesIds {
+function sortWithBitmap(ids: SeriesIds): SeriesIds {
   let min = Number.POSITIVE_INFINITY;
   let max = 0;
   for (let i = 0; i < ids.length; i++) {
@@ -99,8 +99,8 @@ function throughBits(ids: SeriesIds): SeriesIds {
 }
 
 /** Returns the ids that are in any of the sets. */
-export function uniteIds(sets: readonly SeriesIds[]): SeriesIds {
-  if (sets.length === 0) return noSeries;
+export function unionIds(sets: readonly SeriesIds[]): SeriesIds {
+  if (sets.length === 0) return emptySeriesIds;
   if (sets.length === 1) return (sets[0] as SeriesIds).slice();
   let length = 0;
   for (const set of sets) length += set.length;
@@ -120,7 +120,7 @@ export function uniteIds(sets: readonly SeriesIds[]): SeriesIds {
 
 /** Sorts and deduplicates ids. The argument may be overwritten. */
 export function distinctIds(ids: SeriesIds): SeriesIds {
-  if (ids.length >= BITS_FROM) return throughBits(ids);
+  if (ids.length >= BITS_FROM) return sortWithBitmap(ids);
   ids.sort();
   return ids.filter((id, place) => place === 0 || id !== ids[place - 1]);
 }

@@ -5,14 +5,14 @@ import type { Transaction } from "../../../shard/transaction.ts";
 import { SeriesIndex } from "./series-index.ts";
 import type { WorkStep } from "./series-index.ts";
 import type { Tag } from "./series-tags.ts";
-import { binaryOf } from "./series-tags.ts";
+import { toBinaryString } from "./series-tags.ts";
 
 const measurement = 7;
 
 type Tags = Readonly<Record<string, string>>;
 
 function tagsOf(tags: Tags): Tag[] {
-  return Object.entries(tags).map(([key, value]) => [binaryOf(key), binaryOf(value)]);
+  return Object.entries(tags).map(([key, value]) => [toBinaryString(key), toBinaryString(value)]);
 }
 
 function create(index: SeriesIndex, tx: Transaction, tags: Tags): number {

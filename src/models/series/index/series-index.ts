@@ -16,28 +16,39 @@ import { readKeyU32 } from "../../../base/key.ts";
 import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { noCounts, putCounts, readCounts, readGone } from "./gone-series.ts";
+import {
+  zeroSeriesCounts,
+  putSeriesCounts,
+  readSeriesCounts,
+  readSeriesTombstones,
+} from "./gone-series.ts";
 import type { SeriesCounts } from "./gone-series.ts";
 import { HashIndex } from "./hash-index.ts";
 import {
   countersKey,
-  countPrefix,
+  seriesCountPrefix,
   measurementPrefixes,
   prefixEnd,
-  segmentsOf,
+  tagSegmentsPrefix,
 } from "./index-rows.ts";
-import { MergedValues } from "./merged-values.ts";
+import { TagValueCursor } from "./merged-values.ts";
 import type { UnknownSeries } from "./new-series.ts";
-import { NewSeries } from "./new-series.ts";
+import { NewSeriesBuffer } from "./new-series.ts";
 import { removeSeriesRows } from "./remove-series.ts";
 import { RenamedTags } from "./renamed-tags.ts";
 import { seriesError } from "../catalog/series-error.ts";
 import type { SeriesIds } from "./series-ids.ts";
-import { subtractIds, uniteIds } from "./series-ids.ts";
+import { subtractIds, unionIds } from "./series-ids.ts";
 import type { Tag } from "./series-tags.ts";
-import { binaryOf, isSameTags, sortedTags, TagsHasher, textOf } from "./series-tags.ts";
+import {
+  toBinaryString,
+  isSameTags,
+  sortedTags,
+  TagsHasher,
+  fromBinaryString,
+} from "./series-tags.ts";
 import { StoredTags } from "./stored-tags.ts";
-import { ValueMerger } from "./value-merger.ts";
+import { TagSegmentMerger } from "./value-merger.ts";
 import { idsWithValue, readTagSegments, tagsWithSegments } from "./tag-segment.ts";
 
 /** A value of a tag, and the series that have it. */
@@ -48,14 +59,17 @@ export interface TagValue {
 }
 
 /** The key and value of a tag. */
-export interface TagNames {
+export interface TagKeyValue {
   readonly key: string;
   readonly value: string;
 }
 
-/** Segments are rewritten when the tombstones reach GONE_MIN and 1/GONE_PART of the live series. */
-const GONE_MIN = 4096;
-const GONE_PART = 4;
+/**
+ * Segments are rewritten when the tombstones reach PURGE_TOMBSTONES_MIN and 1/PURGE_DIVISOR of the
+ * live series.
+ */
+const PURGE_TOMBSTONES_MIN = 4096;
+const PURGE_DIVISOR = 4;
 
 /** At startup, measurements with at least this many series are checked for segments to merge. */
 const RESUMED_MIN = 10_000;
@@ -64,14 +78,14 @@ const RESUMED_MIN = 10_000;
 export type WorkStep = (tx: Transaction) => boolean;
 
 /** Runs steps until the work is done or a step fails, and then resolves. */
-export type RunWork = (step: WorkStep) => Promise<void>;
+export type BackgroundWorkRunner = (step: WorkStep) => Promise<void>;
 
 /** The maximum number of tag keys for which a sample series is cached. */
-const TAGGED_MAX = 100_000;
+const SAMPLE_SERIES_MAX = 100_000;
 
 export interface SeriesIndexOptions {
   /** Runs merges in the background. Without it, the index slows down as series are added. */
-  readonly runWork?: RunWork;
+  readonly runWork?: BackgroundWorkRunner;
   /** The number of new hashes that triggers a merge, and of tombstones that triggers a purge. */
   readonly hashesMin?: number;
   readonly goneMin?: number;
@@ -79,16 +93,16 @@ export interface SeriesIndexOptions {
 
 export class SeriesIndex implements DerivedState {
   readonly #counts = new Map<number, SeriesCounts>();
-  readonly #new = new NewSeries();
+  readonly #new = new NewSeriesBuffer();
   readonly #stored = new StoredTags();
   readonly #renamed = new RenamedTags();
   readonly #hasher = new TagsHasher();
   readonly #hashes: HashIndex;
-  readonly #merger = new ValueMerger({
+  readonly #merger = new TagSegmentMerger({
     nextSegment: (tx) => this.#nextSegmentOf(tx),
     onPurged: (tx, measurementId, series) => this.#purged(tx, measurementId, series),
   });
-  readonly #runWork: RunWork | undefined;
+  readonly #runWork: BackgroundWorkRunner | undefined;
   readonly #goneMin: number;
   #isWorking = false;
   /** The series counts from before the current operation, which are restored if it is undone. */
@@ -97,7 +111,7 @@ export class SeriesIndex implements DerivedState {
    * A sample series for each measurement and tag key. Caching only the fact that the tag exists
    * would be wrong for older or newer views, whereas a sample can be checked in any view.
    */
-  readonly #tagged = new Map<string, number>();
+  readonly #sampleSeries = new Map<string, number>();
   #nextId = 1;
   #nextSegment = 1;
   #generation = 0;
@@ -105,7 +119,7 @@ export class SeriesIndex implements DerivedState {
 
   /** The caller attaches the index to the shard so that it is rebuilt after a rollback. */
   constructor(view: ReadView, options: SeriesIndexOptions = {}) {
-    const { runWork, hashesMin, goneMin = GONE_MIN } = options;
+    const { runWork, hashesMin, goneMin = PURGE_TOMBSTONES_MIN } = options;
     const isAlive = (measurementId: number): boolean => this.#counts.has(measurementId);
     this.#hashes = new HashIndex({ isAlive, mergeMin: hashesMin });
     this.#runWork = runWork;
@@ -134,23 +148,23 @@ export class SeriesIndex implements DerivedState {
   }
 
   /** Returns the ids of the series that have the given tag value. */
-  seriesWithTag(view: ReadView, measurementId: number, { key, value }: TagNames): SeriesIds {
-    const names = { key: this.#storedName(measurementId, key), value: binaryOf(value) };
+  seriesWithTag(view: ReadView, measurementId: number, { key, value }: TagKeyValue): SeriesIds {
+    const names = { key: this.#storedName(measurementId, key), value: toBinaryString(value) };
     return this.#idsOf(view, measurementId, names);
   }
 
   /** Returns the stored name of a tag, as a binary string. */
   #storedName(measurementId: number, key: string): string {
-    return this.#renamed.stored(measurementId, binaryOf(key));
+    return this.#renamed.stored(measurementId, toBinaryString(key));
   }
 
   /** Converts a stored tag name, such as one in an UnknownSeries, to the name that users see. */
   tagName(measurementId: number, stored: string): string {
-    return textOf(this.#renamed.named(measurementId, stored));
+    return fromBinaryString(this.#renamed.named(measurementId, stored));
   }
 
   /** Returns whether any series has a tag value. Takes binary strings and the tag's stored name. */
-  hasTagValue(view: ReadView, measurementId: number, names: TagNames): boolean {
+  hasTagValue(view: ReadView, measurementId: number, names: TagKeyValue): boolean {
     return this.#idsOf(view, measurementId, names).length > 0;
   }
 
@@ -167,7 +181,7 @@ export class SeriesIndex implements DerivedState {
       const isThere = key !== "" && this.#hasTag(view, measurementId, key);
       if (isThere) keys.push([key, ""]);
     }
-    return this.#renamed.namedTags(measurementId, keys).map(([key]) => textOf(key));
+    return this.#renamed.namedTags(measurementId, keys).map(([key]) => fromBinaryString(key));
   }
 
   /**
@@ -176,33 +190,33 @@ export class SeriesIndex implements DerivedState {
    */
   #hasTag(view: ReadView, measurementId: number, stored: string): boolean {
     const name = `${measurementId} ${stored}`;
-    const seriesId = this.#tagged.get(name);
+    const seriesId = this.#sampleSeries.get(name);
     if (seriesId !== undefined) {
       const tags = this.#stored.get(view, measurementId, seriesId);
       if (tags?.some(([key]) => key === stored) === true) return true;
     }
     const values = this.#valuesOf(view, measurementId, stored);
     if (!values.next()) return false;
-    if (this.#tagged.size >= TAGGED_MAX) this.#tagged.clear();
-    this.#tagged.set(name, values.firstId);
+    if (this.#sampleSeries.size >= SAMPLE_SERIES_MAX) this.#sampleSeries.clear();
+    this.#sampleSeries.set(name, values.firstId);
     return true;
   }
 
   /** Returns a cursor over the values of a tag, as binary strings in byte order. */
-  valuesOf(view: ReadView, measurementId: number, key: string): MergedValues {
+  valuesOf(view: ReadView, measurementId: number, key: string): TagValueCursor {
     return this.#valuesOf(view, measurementId, this.#storedName(measurementId, key));
   }
 
-  #valuesOf(view: ReadView, measurementId: number, stored: string): MergedValues {
-    const segments = readTagSegments(view, segmentsOf(measurementId, stored));
-    return new MergedValues(view, segments, readGone(view, measurementId).ids);
+  #valuesOf(view: ReadView, measurementId: number, stored: string): TagValueCursor {
+    const segments = readTagSegments(view, tagSegmentsPrefix(measurementId, stored));
+    return new TagValueCursor(view, segments, readSeriesTombstones(view, measurementId).ids);
   }
 
   /** Yields the values of a tag as ordinary strings, in byte order. */
   *tagValues(view: ReadView, measurementId: number, key: string): Iterable<TagValue> {
     const values = this.valuesOf(view, measurementId, key);
     const series = (): SeriesIds => values.ids;
-    while (values.next()) yield { value: textOf(values.value), series };
+    while (values.next()) yield { value: fromBinaryString(values.value), series };
   }
 
   /**
@@ -250,7 +264,7 @@ export class SeriesIndex implements DerivedState {
    * must not have been created since. The operation must call flush() before it ends.
    */
   create(tx: Transaction, series: UnknownSeries): number {
-    this.#watch(tx);
+    this.#beginChange(tx);
     const { measurementId, hash } = series;
     const { count, gone } = this.#countsOf(measurementId);
     const seriesId = this.#nextId++;
@@ -270,8 +284,8 @@ export class SeriesIndex implements DerivedState {
 
   /** Removes series of a measurement, ignoring unknown ids, and returns the number removed. */
   removeSeries(tx: Transaction, measurementId: number, ids: SeriesIds): number {
-    this.#watch(tx);
-    this.#void(tx);
+    this.#beginChange(tx);
+    this.#invalidateCachedIds(tx);
     const removed = removeSeriesRows(tx, { measurementId, ids, hashes: this.#hashes });
     const { count, gone } = this.#countsOf(measurementId);
     const after = { count: count - removed, gone: gone + removed };
@@ -282,8 +296,8 @@ export class SeriesIndex implements DerivedState {
 
   /** Renames a tag of a measurement. Throws if the new name is in use or the tag does not exist. */
   renameTag(tx: Transaction, measurementId: number, names: { from: string; to: string }): void {
-    const from = binaryOf(names.from);
-    const to = binaryOf(names.to);
+    const from = toBinaryString(names.from);
+    const to = toBinaryString(names.to);
     const isThere = (name: string): boolean => {
       return this.#hasTag(tx, measurementId, this.#renamed.stored(measurementId, name));
     };
@@ -295,13 +309,13 @@ export class SeriesIndex implements DerivedState {
     if (isThere(to)) {
       throw seriesError("ALREADY_EXISTS", `tag already exists: ${names.to}`);
     }
-    this.#void(tx);
+    this.#invalidateCachedIds(tx);
     this.#renamed.rename(tx, measurementId, { from, to });
   }
 
   /** Removes all index data of a measurement. */
   removeMeasurement(tx: Transaction, measurementId: number): void {
-    this.#void(tx);
+    this.#invalidateCachedIds(tx);
     for (const prefix of measurementPrefixes(measurementId)) {
       tx.deleteRange(prefix, prefixEnd(prefix));
     }
@@ -318,24 +332,28 @@ export class SeriesIndex implements DerivedState {
     this.#merger.clear();
     this.#counts.clear();
     [this.#nextId, this.#nextSegment] = readCounters(view.get(countersKey));
-    for (const [key, value] of view.range(countPrefix, prefixEnd(countPrefix))) {
-      this.#counts.set(readKeyU32(key, countPrefix.length), readCounts(value));
+    for (const [key, value] of view.range(seriesCountPrefix, prefixEnd(seriesCountPrefix))) {
+      this.#counts.set(readKeyU32(key, seriesCountPrefix.length), readSeriesCounts(value));
     }
     this.#hashes.rebuild(view);
     this.#renamed.rebuild(view);
   }
 
-  #idsOf(view: ReadView, measurementId: number, { key, value }: TagNames): SeriesIds {
-    const sets = idsWithValue(view, readTagSegments(view, segmentsOf(measurementId, key)), value);
-    return subtractIds(uniteIds(sets), readGone(view, measurementId).ids);
+  #idsOf(view: ReadView, measurementId: number, { key, value }: TagKeyValue): SeriesIds {
+    const sets = idsWithValue(
+      view,
+      readTagSegments(view, tagSegmentsPrefix(measurementId, key)),
+      value,
+    );
+    return subtractIds(unionIds(sets), readSeriesTombstones(view, measurementId).ids);
   }
 
   #countsOf(measurementId: number): SeriesCounts {
-    return this.#counts.get(measurementId) ?? noCounts;
+    return this.#counts.get(measurementId) ?? zeroSeriesCounts;
   }
 
   /** Arranges for in-memory changes to be rolled back if the operation is undone. */
-  #watch(tx: Transaction): void {
+  #beginChange(tx: Transaction): void {
     this.#version++;
     if (this.#before !== undefined) return;
     const nextId = this.#nextId;
@@ -365,12 +383,12 @@ export class SeriesIndex implements DerivedState {
     for (const id of this.#before?.keys() ?? []) {
       const counts = this.#counts.get(id);
       if (counts === undefined) continue;
-      putCounts(tx, id, counts);
+      putSeriesCounts(tx, id, counts);
       const { count, gone } = counts;
-      if (gone >= this.#goneMin && gone >= count / GONE_PART) this.#merger.purge(id);
+      if (gone >= this.#goneMin && gone >= count / PURGE_DIVISOR) this.#merger.purge(id);
     }
     this.#before = undefined;
-    this.#askForWork();
+    this.#scheduleWork();
   }
 
   #putCounters(tx: Transaction): void {
@@ -387,7 +405,7 @@ export class SeriesIndex implements DerivedState {
 
   #purged(tx: Transaction, measurementId: number, series: number): void {
     if (!this.#counts.has(measurementId)) return;
-    this.#watch(tx);
+    this.#beginChange(tx);
     const { count, gone } = this.#countsOf(measurementId);
     this.#setCounts(measurementId, { count, gone: gone - series });
     this.#endChange(tx);
@@ -399,10 +417,10 @@ export class SeriesIndex implements DerivedState {
       if (count < RESUMED_MIN) continue;
       for (const { prefix } of tagsWithSegments(view, id)) this.#merger.consider(prefix);
     }
-    this.#askForWork();
+    this.#scheduleWork();
   }
 
-  #askForWork(): void {
+  #scheduleWork(): void {
     if (this.#runWork === undefined || this.#isWorking) return;
     if (!this.#hashes.isWorkDue && !this.#merger.isDue) return;
     this.#isWorking = true;
@@ -418,7 +436,7 @@ export class SeriesIndex implements DerivedState {
     return true;
   }
 
-  #void(tx: Transaction): void {
+  #invalidateCachedIds(tx: Transaction): void {
     this.#forgetIds();
     tx.onUndone(() => this.#forgetIds());
   }
@@ -438,5 +456,5 @@ function readCounters(value: Uint8Array | undefined): [nextId: number, nextRun: 
 }
 
 function textTag([key, value]: Tag): Tag {
-  return [textOf(key), textOf(value)];
+  return [fromBinaryString(key), fromBinaryString(value)];
 }

@@ -4,10 +4,10 @@ import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { Catalog } from "../catalog/catalog.ts";
 import { SeriesIndex } from "./series-index.ts";
 import { SeriesLimits } from "./series-limits.ts";
-import type { SeriesMaxima } from "./series-limits.ts";
+import type { CardinalityLimits } from "./series-limits.ts";
 import type { Tag } from "./series-tags.ts";
 
-async function openLimits(max: SeriesMaxima): Promise<(...tags: Tag[]) => string> {
+async function openLimits(max: CardinalityLimits): Promise<(...tags: Tag[]) => string> {
   const { shard } = await openTestShard();
   const catalog = new Catalog(shard.tip);
   const index = new SeriesIndex(shard.tip);

@@ -7,17 +7,17 @@ import type { Catalog, SeriesDatabase } from "../catalog/catalog.ts";
 import type { Measurement } from "../catalog/measurement.ts";
 import type { UnknownSeries } from "./new-series.ts";
 import type { SeriesIndex } from "./series-index.ts";
-import { textOf } from "./series-tags.ts";
+import { fromBinaryString } from "./series-tags.ts";
 
 /** The cardinality limits. A value of 0 means unlimited. */
-export interface SeriesMaxima {
+export interface CardinalityLimits {
   /** The maximum number of series in a database. */
   readonly series: number;
   /** The maximum number of values of one tag in a measurement. */
   readonly valuesPerTag: number;
 }
 
-export const noMaxima: SeriesMaxima = { series: 0, valuesPerTag: 0 };
+export const noCardinalityLimits: CardinalityLimits = { series: 0, valuesPerTag: 0 };
 
 /** Supplies series limits for individual databases. */
 export interface SeriesQuota {
@@ -27,7 +27,7 @@ export interface SeriesQuota {
   refused(database: SeriesDatabase): void;
 }
 
-interface Place {
+interface LimitScope {
   readonly view: ReadView;
   readonly database: SeriesDatabase;
   readonly measurement: Measurement;
@@ -38,7 +38,7 @@ export class SeriesLimits {
   quota: SeriesQuota | undefined;
   readonly #catalog: Catalog;
   readonly #index: SeriesIndex;
-  #max: SeriesMaxima;
+  #max: CardinalityLimits;
   /** The series count of each database in which a series was created. */
   readonly #series = new Map<number, number>();
   /** The number of values per measurement and tag key, including the current operation's values. */
@@ -46,14 +46,14 @@ export class SeriesLimits {
   /** The tag values that the current operation adds, which are not in any row yet. */
   readonly #added = new Set<string>();
 
-  constructor(parts: { catalog: Catalog; index: SeriesIndex; max: SeriesMaxima }) {
+  constructor(parts: { catalog: Catalog; index: SeriesIndex; max: CardinalityLimits }) {
     this.#catalog = parts.catalog;
     this.#index = parts.index;
     this.#max = parts.max;
   }
 
   /** Changes the limits for series that are created from now on. */
-  changeMaxima(max: SeriesMaxima): void {
+  changeMaxima(max: CardinalityLimits): void {
     this.#max = max;
     // Values were counted only up to the old maximum.
     this.clear();
@@ -63,7 +63,7 @@ export class SeriesLimits {
    * Returns the InfluxDB 1.x error message if the series exceeds a limit. Otherwise counts the
    * series and returns undefined.
    */
-  refusal(place: Place, series: UnknownSeries): string | undefined {
+  refusal(place: LimitScope, series: UnknownSeries): string | undefined {
     const { database } = place;
     const count = this.#seriesIn(database);
     const max = Math.min(this.#max.series || Infinity, this.quota?.seriesMax(database) ?? Infinity);
@@ -91,7 +91,7 @@ export class SeriesLimits {
     this.#added.clear();
   }
 
-  #valuesRefusal({ view, measurement }: Place, { tags }: UnknownSeries): string | undefined {
+  #valuesRefusal({ view, measurement }: LimitScope, { tags }: UnknownSeries): string | undefined {
     const max = this.#max.valuesPerTag;
     const fresh: (readonly [key: string, tag: string])[] = [];
     for (const [key, value] of tags) {
@@ -101,7 +101,7 @@ export class SeriesLimits {
       const count = this.#valuesOf(view, measurement.id, key);
       if (count >= max) {
         const own = this.#index.tagName(measurement.id, key);
-        const [name, text] = [own, textOf(value)].map((each) => JSON.stringify(each));
+        const [name, text] = [own, fromBinaryString(value)].map((each) => JSON.stringify(each));
         const where = `measurement=${JSON.stringify(measurement.name)} tag=${name} value=${text}`;
         return `max-values-per-tag limit exceeded (${count}/${max}): ${where}`;
       }

@@ -2,12 +2,12 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import {
-  binaryOf,
+  toBinaryString,
   isSameTags,
   SeriesKeyWriter,
   sortedTags,
   TagsHasher,
-  textOf,
+  fromBinaryString,
 } from "./series-tags.ts";
 import type { Tag } from "./series-tags.ts";
 
@@ -21,13 +21,15 @@ test("tags compare and hash equally regardless of their input order", () => {
   const tag = fc.tuple(fc.string({ maxLength: 30 }), fc.string({ maxLength: 30 }));
   fc.assert(
     fc.property(fc.uniqueArray(tag, { selector: ([key]) => key, maxLength: 8 }), (tags) => {
-      const binary = tags.map(([key, value]) => [binaryOf(key), binaryOf(value)] as const);
+      const binary = tags.map(
+        ([key, value]) => [toBinaryString(key), toBinaryString(value)] as const,
+      );
       const one = sortedTags(binary);
       const other = sortedTags(binary.toReversed());
       assert.ok(isSameTags(one, other));
       assert.equal(hashTags(1, one), hashTags(1, other));
       assert.ok(!isSameTags(one, [...one, ["x", "y"]]));
-      for (const text of tags.flat()) assert.equal(textOf(binaryOf(text)), text);
+      for (const text of tags.flat()) assert.equal(fromBinaryString(toBinaryString(text)), text);
     }),
   );
 });

@@ -4,7 +4,7 @@
  * "cpu,host=a,region=eu", in which commas, equals signs and spaces are escaped.
  */
 import { mixBits } from "../../../base/mix-bits.ts";
-import type { ValueRename } from "../catalog/measurement.ts";
+import type { TagValueRename } from "../catalog/measurement.ts";
 
 export type Tag = readonly [key: string, value: string];
 
@@ -29,26 +29,26 @@ export function isSameTags(a: readonly Tag[], b: readonly Tag[]): boolean {
 }
 
 /** Applies a tag value rename, given in ordinary strings, to binary-string tags. */
-export function withRenamedValue(tags: readonly Tag[], names: ValueRename): readonly Tag[] {
-  const key = binaryOf(names.tag);
-  const from = binaryOf(names.from);
+export function withRenamedValue(tags: readonly Tag[], names: TagValueRename): readonly Tag[] {
+  const key = toBinaryString(names.tag);
+  const from = toBinaryString(names.from);
   return tags.flatMap((tag): Tag[] => {
     if (tag[0] !== key || tag[1] !== from) return [tag];
-    return names.to === "" ? [] : [[key, binaryOf(names.to)]];
+    return names.to === "" ? [] : [[key, toBinaryString(names.to)]];
   });
 }
 
 /** Encodes text as UTF-8 and returns the bytes as a binary string. */
-export function binaryOf(text: string): string {
+export function toBinaryString(text: string): string {
   return Buffer.from(text, "utf8").toString("latin1");
 }
 
 /** Decodes a binary string of UTF-8 bytes. */
-export function textOf(binary: string): string {
-  return isPlain(binary) ? binary : Buffer.from(binary, "latin1").toString("utf8");
+export function fromBinaryString(binary: string): string {
+  return isAscii(binary) ? binary : Buffer.from(binary, "latin1").toString("utf8");
 }
 
-function isPlain(binary: string): boolean {
+function isAscii(binary: string): boolean {
   for (let i = 0; i < binary.length; i++) if (binary.charCodeAt(i) > 0x7f) return false;
   return true;
 }
@@ -63,7 +63,7 @@ export class SeriesKeyWriter {
   readonly #parts: string[] = [];
 
   constructor(measurement: string) {
-    this.#name = binaryOf(measurement.replaceAll(/[, ]/g, "\\$&"));
+    this.#name = toBinaryString(measurement.replaceAll(/[, ]/g, "\\$&"));
   }
 
   /** Returns a series key. The tags and the key are binary strings, so keys sort in byte order. */

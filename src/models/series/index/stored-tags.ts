@@ -8,7 +8,7 @@ import { tagsKey } from "./index-rows.ts";
 import type { Tag } from "./series-tags.ts";
 import { TagBlock } from "./tag-block.ts";
 
-interface Place {
+interface BlockPosition {
   /** The reference is weak because a snapshot retains memory. */
   readonly view: WeakRef<ReadView>;
   readonly measurementId: number;
@@ -16,14 +16,14 @@ interface Place {
 }
 
 export class StoredTags {
-  #place: Place | undefined;
+  #position: BlockPosition | undefined;
 
   /**
    * Returns the tags as binary strings, or undefined if the series does not exist. The array is
    * valid only until the next call.
    */
   get(view: ReadView, measurementId: number, seriesId: number): readonly Tag[] | undefined {
-    const place = this.#place;
+    const place = this.#position;
     const isNear =
       place !== undefined &&
       place.measurementId === measurementId &&
@@ -32,7 +32,7 @@ export class StoredTags {
     if (isNear && place.block.seek(seriesId)) return place.block.tags;
     const block = blockWith(view, measurementId, seriesId);
     if (block?.seek(seriesId) !== true) return undefined;
-    this.#place = { view: new WeakRef(view), measurementId, block };
+    this.#position = { view: new WeakRef(view), measurementId, block };
     return block.tags;
   }
 
@@ -50,7 +50,7 @@ export class StoredTags {
 
   /** Discards the cached position. It must be called when rows change. */
   clear(): void {
-    this.#place = undefined;
+    this.#position = undefined;
   }
 }
 

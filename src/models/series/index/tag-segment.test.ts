@@ -1,26 +1,26 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
-import { segmentsOf } from "./index-rows.ts";
-import { MergedValues } from "./merged-values.ts";
+import { tagSegmentsPrefix } from "./index-rows.ts";
+import { TagValueCursor } from "./merged-values.ts";
 import { idsWithValue, readTagSegments, TagSegmentWriter } from "./tag-segment.ts";
 
 test("a value with too many series for one entry spans several entries and blocks", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   shard.run((tx) => {
-    const writer = new TagSegmentWriter(`${segmentsOf(1, "k")}0001`, "");
+    const writer = new TagSegmentWriter(`${tagSegmentsPrefix(1, "k")}0001`, "");
     writer.add(tx, "a", 1);
     // The ids are added in descending order, and the writer sorts them within each entry.
     for (let id = 50_000; id > 1; id--) writer.add(tx, "b", id * 5);
     writer.add(tx, "c", 2);
     writer.finish(tx);
   });
-  const segments = readTagSegments(shard.tip, segmentsOf(1, "k"));
+  const segments = readTagSegments(shard.tip, tagSegmentsPrefix(1, "k"));
   const counts = ["a", "b", "c"].map((each) => {
     return idsWithValue(shard.tip, segments, each).reduce((sum, { length }) => sum + length, 0);
   });
   assert.deepEqual(counts, [1, 49_999, 1]);
-  const merged = new MergedValues(shard.tip, segments, Uint32Array.of(1, 10));
+  const merged = new TagValueCursor(shard.tip, segments, Uint32Array.of(1, 10));
   assert.ok(merged.next());
   assert.equal(merged.value, "b");
   assert.deepEqual(merged.ids.subarray(0, 2), Uint32Array.of(15, 20));

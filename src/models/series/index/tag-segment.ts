@@ -19,7 +19,12 @@ import type { ReadView } from "../../../store/base-tree.ts";
 import type { SegmentCursor } from "../../segments/merged-cursors.ts";
 import { MergedCursors } from "../../segments/merged-cursors.ts";
 import { IndexReader, IndexWriter } from "../columns/index-bytes.ts";
-import { blocksOfSegment, prefixEnd, readKeyPart, segmentsOfMeasurement } from "./index-rows.ts";
+import {
+  segmentBlocksPrefix,
+  prefixEnd,
+  readTagKeyPart,
+  measurementSegmentsPrefix,
+} from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
 import { ValueBlock, ValueBlockWriter } from "./value-block.ts";
 
@@ -78,12 +83,12 @@ export function* tagsWithSegments(
   view: ReadView,
   measurementId: number,
 ): Iterable<TagWithSegments> {
-  const start = segmentsOfMeasurement(measurementId);
+  const start = measurementSegmentsPrefix(measurementId);
   const end = prefixEnd(start);
   for (let from = start; ;) {
     const [row] = view.range(from, end, { limit: 1 });
     if (row === undefined) return;
-    const { bytes, next } = readKeyPart(row[0], start.length);
+    const { bytes, next } = readTagKeyPart(row[0], start.length);
     const prefix = row[0].slice(0, next);
     yield { key: bytes ?? readTagSegment(...row).name, prefix };
     from = prefixEnd(prefix);
@@ -93,7 +98,7 @@ export function* tagsWithSegments(
 export function removeTagSegment(tx: Transaction, { key, isInline }: TagSegment): void {
   tx.delete(key);
   if (isInline) return;
-  const blocks = blocksOfSegment(key);
+  const blocks = segmentBlocksPrefix(key);
   tx.deleteRange(blocks, prefixEnd(blocks));
 }
 
@@ -180,7 +185,7 @@ export class TagSegmentWriter {
   }
 
   #endBlock(tx: Transaction): void {
-    tx.put(blocksOfSegment(this.key) + keyU32(this.#blocks++), this.#entries.written());
+    tx.put(segmentBlocksPrefix(this.key) + keyU32(this.#blocks++), this.#entries.written());
     this.#entries.clear();
   }
 }
@@ -226,13 +231,13 @@ export class TagSegmentCursor implements SegmentCursor {
   #open(view: ReadView, number: number): ValueBlock | undefined {
     const { isInline, bytes, at, key } = this.#segment;
     if (isInline) return number === 0 ? new ValueBlock(bytes, at) : undefined;
-    const block = view.get(blocksOfSegment(key) + keyU32(number));
+    const block = view.get(segmentBlocksPrefix(key) + keyU32(number));
     return block === undefined ? undefined : new ValueBlock(block);
   }
 }
 
 /** Iterates over the entries of several segments, in the order of values. */
-export function mergedEntries(
+export function mergedSegmentEntries(
   view: ReadView,
   segments: readonly TagSegment[],
 ): MergedCursors<TagSegmentCursor> {

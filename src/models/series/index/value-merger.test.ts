@@ -2,21 +2,21 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { Shard } from "../../../shard/shard.ts";
-import { segmentsOf } from "./index-rows.ts";
-import { MergedValues } from "./merged-values.ts";
-import { noSeries } from "./series-ids.ts";
-import { ValueMerger } from "./value-merger.ts";
+import { tagSegmentsPrefix } from "./index-rows.ts";
+import { TagValueCursor } from "./merged-values.ts";
+import { emptySeriesIds } from "./series-ids.ts";
+import { TagSegmentMerger } from "./value-merger.ts";
 import { readTagSegments, TagSegmentWriter } from "./tag-segment.ts";
 
-const prefix = segmentsOf(1, "host");
+const prefix = tagSegmentsPrefix(1, "host");
 
-function openMerger(): ValueMerger {
+function openMerger(): TagSegmentMerger {
   let number = 1000;
-  return new ValueMerger({ nextSegment: () => number++, onPurged: () => assert.fail() });
+  return new TagSegmentMerger({ nextSegment: () => number++, onPurged: () => assert.fail() });
 }
 
 /** Writes a segment with the given number of values, each of which has one series. */
-function addRun(shard: Shard, merger: ValueMerger, first: number, count = 3000): void {
+function addRun(shard: Shard, merger: TagSegmentMerger, first: number, count = 3000): void {
   shard.run((tx) => {
     const run = new TagSegmentWriter(`${prefix}\0\0\0${String.fromCharCode(first % 251)}`, "");
     const ids = Array.from({ length: count }, (_, i) => first + i * 97);
@@ -27,13 +27,13 @@ function addRun(shard: Shard, merger: ValueMerger, first: number, count = 3000):
 }
 
 function idsOf(shard: Shard): number[] {
-  const merged = new MergedValues(shard.tip, readTagSegments(shard.tip, prefix), noSeries);
+  const merged = new TagValueCursor(shard.tip, readTagSegments(shard.tip, prefix), emptySeriesIds);
   const ids: number[] = [];
   while (merged.next()) ids.push(...merged.ids);
   return ids;
 }
 
-test("ValueMerger merges eight segments into one over several operations", async () => {
+test("TagSegmentMerger merges eight segments into one over several operations", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const merger = openMerger();
   for (let first = 1; first <= 8; first++) {
@@ -51,7 +51,7 @@ test("ValueMerger merges eight segments into one over several operations", async
   assert.equal(readTagSegments(shard.tip, prefix).length, 1);
 });
 
-test("ValueMerger removes the leftovers of an interrupted merge", async () => {
+test("TagSegmentMerger removes the leftovers of an interrupted merge", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const first = openMerger();
   for (let run = 1; run <= 8; run++) addRun(shard, first, run);
@@ -67,7 +67,7 @@ test("ValueMerger removes the leftovers of an interrupted merge", async () => {
   assert.ok(blocks < 50, `${blocks} blocks`);
 });
 
-test("ValueMerger abandons a merge whose segments were deleted", async () => {
+test("TagSegmentMerger abandons a merge whose segments were deleted", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const merger = openMerger();
   for (let run = 1; run <= 8; run++) addRun(shard, merger, run);

@@ -14,14 +14,14 @@ import { keyU32 } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { MergedCursors } from "../../segments/merged-cursors.ts";
 import { segmentsToMerge } from "../../segments/segments-to-merge.ts";
-import { readGone } from "./gone-series.ts";
-import type { Gone } from "./gone-series.ts";
-import { measurementOfSegments, prefixEnd } from "./index-rows.ts";
+import { readSeriesTombstones } from "./gone-series.ts";
+import type { SeriesTombstones } from "./gone-series.ts";
+import { readSegmentMeasurementId, prefixEnd } from "./index-rows.ts";
 import type { SeriesIds } from "./series-ids.ts";
 import { hasId } from "./series-ids.ts";
 import type { ValueBlock } from "./value-block.ts";
 import {
-  mergedEntries,
+  mergedSegmentEntries,
   readTagSegment,
   removeTagSegment,
   TagSegmentWriter,
@@ -47,12 +47,12 @@ export interface MergerOptions {
 /** The state of a purge, which removes deleted series from all segments of a measurement. */
 interface Purge {
   readonly measurementId: number;
-  readonly gone: Gone;
+  readonly gone: SeriesTombstones;
   /** The segment key prefixes of the tags that remain to be merged. */
   readonly prefixes: Key[];
 }
 
-export class ValueMerger {
+export class TagSegmentMerger {
   readonly #options: MergerOptions;
   /** The number of segments that each tag has received since its last merge. */
   readonly #counts = new Map<Key, number>();
@@ -110,7 +110,7 @@ export class ValueMerger {
   #next(tx: Transaction): Merge | undefined {
     for (const prefix of this.#due) {
       const segments = segmentsToMerge(
-        wholeSegments(tx, prefix),
+        finishedSegments(tx, prefix),
         SEGMENTS_MERGED,
         ({ seriesCount }) => seriesCount,
       );
@@ -122,12 +122,12 @@ export class ValueMerger {
       if (this.#purge !== undefined) break;
       this.#purges.delete(measurementId);
       const prefixes = Array.from(tagsWithSegments(tx, measurementId), ({ prefix }) => prefix);
-      this.#purge = { measurementId, gone: readGone(tx, measurementId), prefixes };
+      this.#purge = { measurementId, gone: readSeriesTombstones(tx, measurementId), prefixes };
     }
     if (this.#purge === undefined) return undefined;
     const { measurementId, gone, prefixes } = this.#purge;
     const prefix = prefixes.pop();
-    if (prefix !== undefined) return this.#begin(tx, prefix, wholeSegments(tx, prefix));
+    if (prefix !== undefined) return this.#begin(tx, prefix, finishedSegments(tx, prefix));
     for (const key of gone.keys) tx.delete(key);
     this.#options.onPurged(tx, measurementId, gone.ids.length);
     this.#purge = undefined;
@@ -136,7 +136,11 @@ export class ValueMerger {
 
   #begin(tx: Transaction, prefix: Key, segments: readonly TagSegment[]): Merge {
     const key = prefix + keyU32(this.#options.nextSegment(tx));
-    return new Merge(tx, { key, segments, gone: readGone(tx, measurementOfSegments(prefix)).ids });
+    return new Merge(tx, {
+      key,
+      segments,
+      gone: readSeriesTombstones(tx, readSegmentMeasurementId(prefix)).ids,
+    });
   }
 }
 
@@ -158,7 +162,7 @@ class Merge {
   ) {
     this.#segments = parts.segments;
     this.#gone = parts.gone;
-    this.#entries = mergedEntries(tx, parts.segments);
+    this.#entries = mergedSegmentEntries(tx, parts.segments);
     this.#writer = new TagSegmentWriter(parts.key, parts.segments[0]?.name ?? "");
     this.#writer.begin(tx);
   }
@@ -193,7 +197,7 @@ class Merge {
 }
 
 /** Returns the finished segments of a tag, and deletes abandoned ones. */
-function wholeSegments(tx: Transaction, prefix: Key): readonly TagSegment[] {
+function finishedSegments(tx: Transaction, prefix: Key): readonly TagSegment[] {
   const rows = Array.from(tx.range(prefix, prefixEnd(prefix)), (row) => readTagSegment(...row));
   for (const segment of rows) if (!segment.isWhole) removeTagSegment(tx, segment);
   return rows.filter(({ isWhole }) => isWhole);

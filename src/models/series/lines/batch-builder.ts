@@ -7,11 +7,11 @@ import { fieldType } from "../columns/field-type.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
 /** The initial capacities. The arrays double when they are full. */
-const ROWS_AT_FIRST = 1024;
-const FIELDS_AT_FIRST = 8192;
+const INITIAL_ROWS = 1024;
+const INITIAL_FIELDS = 8192;
 
 /** The series and time of a row. */
-export interface RowPlace {
+export interface RowIdentity {
   readonly measurementId: number;
   readonly seriesId: number;
   readonly seconds: number;
@@ -24,18 +24,18 @@ export class BatchBuilder implements WriteBatch {
   rows = 0;
   /** The number of field values, including those of the unfinished row. */
   fields = 0;
-  measurementIds = new Uint32Array(ROWS_AT_FIRST);
-  seriesIds = new Uint32Array(ROWS_AT_FIRST);
-  seconds = new Float64Array(ROWS_AT_FIRST);
-  nanos = new Float64Array(ROWS_AT_FIRST);
-  fieldStart = new Uint32Array(ROWS_AT_FIRST + 1);
-  fieldIds = new Uint16Array(FIELDS_AT_FIRST);
-  fieldTypes = new Uint8Array(FIELDS_AT_FIRST);
-  values = new Float64Array(FIELDS_AT_FIRST);
+  measurementIds = new Uint32Array(INITIAL_ROWS);
+  seriesIds = new Uint32Array(INITIAL_ROWS);
+  seconds = new Float64Array(INITIAL_ROWS);
+  nanos = new Float64Array(INITIAL_ROWS);
+  fieldStart = new Uint32Array(INITIAL_ROWS + 1);
+  fieldIds = new Uint16Array(INITIAL_FIELDS);
+  fieldTypes = new Uint8Array(INITIAL_FIELDS);
+  values = new Float64Array(INITIAL_FIELDS);
   readonly texts: string[] = [];
   readonly bigs = new Map<number, bigint>();
   /** The capacity of the field arrays. */
-  #fieldsMax = FIELDS_AT_FIRST;
+  #fieldsMax = INITIAL_FIELDS;
 
   /** Empties the batch and assigns it to a retention policy. */
   begin(policy: { readonly id: number; readonly windowHours: number }): void {
@@ -69,7 +69,7 @@ export class BatchBuilder implements WriteBatch {
   }
 
   /** Completes the row. If a field was added more than once, its last value wins. */
-  endRow({ measurementId, seriesId, seconds, nanos }: RowPlace): void {
+  endRow({ measurementId, seriesId, seconds, nanos }: RowIdentity): void {
     this.addRow(measurementId, seriesId);
     this.setTime(seconds, nanos);
   }
@@ -124,25 +124,24 @@ export class BatchBuilder implements WriteBatch {
 
   #growFields(): void {
     this.#fieldsMax *= 2;
-    this.fieldIds = grown(this.fieldIds, new Uint16Array(this.#fieldsMax));
-    this.fieldTypes = grown(this.fieldTypes, new Uint8Array(this.#fieldsMax));
-    this.values = grown(this.values, new Float64Array(this.#fieldsMax));
+    this.fieldIds = copyToLargerArray(this.fieldIds, new Uint16Array(this.#fieldsMax));
+    this.fieldTypes = copyToLargerArray(this.fieldTypes, new Uint8Array(this.#fieldsMax));
+    this.values = copyToLargerArray(this.values, new Float64Array(this.#fieldsMax));
   }
 
   #growRows(): void {
     const length = this.seconds.length * 2;
-    this.measurementIds = grown(this.measurementIds, new Uint32Array(length));
-    this.seriesIds = grown(this.seriesIds, new Uint32Array(length));
-    this.seconds = grown(this.seconds, new Float64Array(length));
-    this.nanos = grown(this.nanos, new Float64Array(length));
-    this.fieldStart = grown(this.fieldStart, new Uint32Array(length + 1));
+    this.measurementIds = copyToLargerArray(this.measurementIds, new Uint32Array(length));
+    this.seriesIds = copyToLargerArray(this.seriesIds, new Uint32Array(length));
+    this.seconds = copyToLargerArray(this.seconds, new Float64Array(length));
+    this.nanos = copyToLargerArray(this.nanos, new Float64Array(length));
+    this.fieldStart = copyToLargerArray(this.fieldStart, new Uint32Array(length + 1));
   }
 }
 
-export function grown<T extends Uint8Array | Uint16Array | Int32Array | Uint32Array | Float64Array>(
-  from: T,
-  to: T,
-): T {
+export function copyToLargerArray<
+  T extends Uint8Array | Uint16Array | Int32Array | Uint32Array | Float64Array,
+>(from: T, to: T): T {
   to.set(from);
   return to;
 }

@@ -4,9 +4,9 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { BatchBuilder } from "./batch-builder.ts";
-import { FastLines } from "./fast-lines.ts";
+import { FastLineParser } from "./fast-lines.ts";
 import { fieldType } from "../columns/field-type.ts";
-import { hashKey, KeyCache } from "./key-cache.ts";
+import { hashKey, SeriesKeyCache } from "./key-cache.ts";
 import { Measurement } from "../catalog/measurement.ts";
 import { GroupShape, MeasurementShape } from "./measurement-shape.ts";
 import { nanosecondPrecision } from "../catalog/precision.ts";
@@ -17,7 +17,7 @@ const lengths = { duration: 0n, shardDuration: 0n, windowHours: 1 };
 const policy = { id: 1, name: "p", replication: 1, ...lengths };
 
 function readFast(text: string): number {
-  const keys = new KeyCache<MeasurementShape>();
+  const keys = new SeriesKeyCache<MeasurementShape>();
   const shape = new MeasurementShape(new Measurement({ id: 1, databaseId: 1, name: "m" }, {}));
   const group = new GroupShape({ policyId: policy.id, from: 0, to: 2e9, isOld: false }, []);
   group.remember("f", { id: 0, type: fieldType.float });
@@ -34,7 +34,7 @@ function readFast(text: string): number {
   const hashOfEscaped = hashKey(escaped, 0, { end, seed: database.id });
   const other = { bytes: escaped, start: 0, end, hash: hashOfEscaped };
   keys.add(other, { measurement: shape, seriesId: 8 });
-  const lines = new FastLines(keys, { shapeOf: () => undefined, seriesOf: () => -1 });
+  const lines = new FastLineParser(keys, { shapeOf: () => undefined, seriesOf: () => -1 });
   const batch = new BatchBuilder();
   batch.begin(policy);
   const source = {
@@ -54,7 +54,7 @@ function readFast(text: string): number {
   return next;
 }
 
-test("FastLines parses ordinary lines of known series and fields", () => {
+test("FastLineParser parses ordinary lines of known series and fields", () => {
   const lines = [
     "m,t=a\\ b f=1 1",
     "m,t=1 f=1 1",
@@ -69,7 +69,7 @@ test("FastLines parses ordinary lines of known series and fields", () => {
   }
 });
 
-test("FastLines declines all other lines without side effects", () => {
+test("FastLineParser declines all other lines without side effects", () => {
   const lines = [
     "",
     "m,t=a\\ c f=1",

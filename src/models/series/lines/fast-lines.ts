@@ -7,15 +7,15 @@
  */
 import { assert } from "../../../base/assert.ts";
 import type { BatchBuilder } from "./batch-builder.ts";
-import { hasSpecialByte, wordsOf } from "./byte-words.ts";
+import { hasSpecialByte, wordViewOf } from "./byte-words.ts";
 import { fieldType } from "../columns/field-type.ts";
-import type { HashedKey, KeyCache } from "./key-cache.ts";
+import type { HashedKey, SeriesKeyCache } from "./key-cache.ts";
 import { hashSeed, hashStep } from "./key-cache.ts";
 import { byte, KEY_BYTES_MAX, LINE_FIELDS_MAX } from "./line-scan.ts";
 import type { LineSource } from "./line-source.ts";
 import type { FieldSlot, GroupShape, MeasurementShape } from "./measurement-shape.ts";
-import { precisionBySize } from "../catalog/precision.ts";
-import { beyondRetention } from "./write-report.ts";
+import { inferPrecision } from "../catalog/precision.ts";
+import { beyondRetentionMessage } from "./write-report.ts";
 
 /** Integers with up to this many digits are exact, and dividing them by 10^n rounds correctly. */
 const DIGITS_EXACT = 15;
@@ -26,7 +26,7 @@ const powersOfTen = Float64Array.from({ length: DIGITS_EXACT + 1 }, (_, i) => 10
 const SECONDS_SAFE = 9_223_372_035;
 const TIME_DIGITS_MAX = 19;
 
-const GIVEN_UP = -1;
+const DECLINED = -1;
 
 /**
  * Constants for the innermost loops. The bundler inlines these, but not the properties of `byte`.
@@ -40,7 +40,7 @@ const LOWER_I = 105;
 const DIGITS_SMALL = 9;
 
 /** Resolves uncached series keys without escapes for the fast parser. It may decline a key. */
-export interface NewKeys {
+export interface SeriesKeyResolver {
   /** Returns the cached shape of a measurement, whose name is a binary string. */
   shapeOf(source: LineSource, name: string): MeasurementShape | undefined;
   /**
@@ -52,13 +52,13 @@ export interface NewKeys {
 /** If the key and fields are shorter than this, the key length limit need not be checked. */
 const BYTES_SAFE = 60_000;
 
-export class FastLines {
-  readonly #keys: KeyCache<MeasurementShape>;
-  readonly #newKeys: NewKeys;
+export class FastLineParser {
+  readonly #keys: SeriesKeyCache<MeasurementShape>;
+  readonly #newKeys: SeriesKeyResolver;
   #source: LineSource | undefined;
   #batch: BatchBuilder | undefined;
   #bytes: Buffer = Buffer.alloc(0);
-  #words = wordsOf(this.#bytes);
+  #words = wordViewOf(this.#bytes);
   #end = 0;
   #seed = 0;
   #read = 0;
@@ -74,7 +74,7 @@ export class FastLines {
   #timeStart = 0;
   #timeLength = 0;
 
-  constructor(keys: KeyCache<MeasurementShape>, newKeys: NewKeys) {
+  constructor(keys: SeriesKeyCache<MeasurementShape>, newKeys: SeriesKeyResolver) {
     this.#keys = keys;
     this.#newKeys = newKeys;
   }
@@ -85,7 +85,7 @@ export class FastLines {
     this.#batch = batch;
     this.#timeLength = 0;
     this.#bytes = source.bytes;
-    this.#words = wordsOf(source.bytes);
+    this.#words = wordViewOf(source.bytes);
     this.#end = source.bytes.length;
     this.#seed = hashSeed(source.database.id);
     this.#key.bytes = source.bytes;
@@ -103,28 +103,28 @@ export class FastLines {
     const batch = this.#batch;
     assert(batch !== undefined && this.#source !== undefined, "Lines must be begun");
     const keyEnd = this.#readKey(start);
-    if (keyEnd < 0) return GIVEN_UP;
+    if (keyEnd < 0) return DECLINED;
     const known = this.#keys.find(this.#key);
-    if (known === undefined && this.#isEscaped) return GIVEN_UP;
+    if (known === undefined && this.#isEscaped) return DECLINED;
     const { seriesId } = this.#keys;
     const nameEnd = known === undefined ? this.#endOfName(start, keyEnd) : start;
     const shape = known ?? this.#shapeAt(this.#source, start, nameEnd);
-    if (shape === undefined) return GIVEN_UP;
+    if (shape === undefined) return DECLINED;
     const fieldsEnd = this.#readFields(batch, shape.current, keyEnd + 1);
-    const end = fieldsEnd < 0 ? GIVEN_UP : this.#readTime(this.#source, fieldsEnd);
+    const end = fieldsEnd < 0 ? DECLINED : this.#readTime(this.#source, fieldsEnd);
     if (end < 0) return this.#giveUp(batch);
     const { oldest, report } = this.#source;
     if (oldest !== undefined && this.#isBefore(oldest.seconds, oldest.nanos)) {
       if (known === undefined) return this.#giveUp(batch);
       batch.dropRow();
       report.dropBeyondRetention();
-      report.noteLine({ start, end }, beyondRetention);
+      report.noteLine({ start, end }, beyondRetentionMessage);
     } else {
       if (!this.#isInGroup(batch, shape, keyEnd + 1)) return this.#giveUp(batch);
       let id = seriesId;
       if (known === undefined) {
         const isSafe = fieldsEnd - start < BYTES_SAFE;
-        id = isSafe ? this.#newKeys.seriesOf(this.#key, shape, nameEnd) : GIVEN_UP;
+        id = isSafe ? this.#newKeys.seriesOf(this.#key, shape, nameEnd) : DECLINED;
         if (id < 0) return this.#giveUp(batch);
       }
       batch.addRow(shape.measurement.id, id);
@@ -148,7 +148,7 @@ export class FastLines {
 
   #giveUp(batch: BatchBuilder): number {
     batch.dropRow();
-    return GIVEN_UP;
+    return DECLINED;
   }
 
   /** Returns the end position of the measurement name. */
@@ -184,7 +184,7 @@ export class FastLines {
       hash = hashStep(hash, word);
     }
     const end = this.#endOfKey(i, limit);
-    if (end < 0) return GIVEN_UP;
+    if (end < 0) return DECLINED;
     for (; i + 4 <= end; i += 4) hash = hashStep(hash, words.getInt32(i, true));
     for (; i < end; i++) hash = hashStep(hash, words.getUint8(i));
     this.#key.start = start;
@@ -202,16 +202,16 @@ export class FastLines {
       if (code === byte.space && bytes[i - 1] !== byte.backslash) return i;
       if (code === byte.backslash) {
         // The escaping rules of lines and keys disagree on whether a second backslash is an escape.
-        if (bytes[i + 1] === byte.backslash) return GIVEN_UP;
+        if (bytes[i + 1] === byte.backslash) return DECLINED;
         this.#isEscaped = true;
-      } else if (code === byte.newline) return GIVEN_UP;
+      } else if (code === byte.newline) return DECLINED;
     }
-    return GIVEN_UP;
+    return DECLINED;
   }
 
   /** Parses the fields and returns the position just after them. */
   #readFields(batch: BatchBuilder, shape: GroupShape | undefined, start: number): number {
-    if (shape === undefined) return GIVEN_UP;
+    if (shape === undefined) return DECLINED;
     const bytes = this.#bytes;
     const { order } = shape;
     let at = start;
@@ -219,15 +219,15 @@ export class FastLines {
       let slot = order[place];
       if (slot === undefined || !this.#isNamed(slot, at)) {
         slot = this.#findSlot(shape, at);
-        if (slot === undefined) return GIVEN_UP;
+        if (slot === undefined) return DECLINED;
         order[place] = slot;
       }
       at = this.#readValue(batch, slot, at + slot.raw.length + 1);
-      if (at < 0) return GIVEN_UP;
+      if (at < 0) return DECLINED;
       if (at === this.#end || bytes[at] !== COMMA) return at;
       at++;
     }
-    return GIVEN_UP;
+    return DECLINED;
   }
 
   #isNamed({ raw, words }: FieldSlot, at: number): boolean {
@@ -304,16 +304,16 @@ export class FastLines {
       value = value * 10 + (code - ZERO);
     }
     let digits = i - first;
-    if (digits === 0) return GIVEN_UP;
+    if (digits === 0) return DECLINED;
     if (i < end && (code === LOWER_I || code === byte.lowerU)) {
       const { type } = slot;
       const written = code === LOWER_I ? fieldType.integer : fieldType.unsigned;
-      if (type !== written && type !== fieldType.float) return GIVEN_UP;
-      if (digits > DIGITS_EXACT || (isNegative && code === byte.lowerU)) return GIVEN_UP;
+      if (type !== written && type !== fieldType.float) return DECLINED;
+      if (digits > DIGITS_EXACT || (isNegative && code === byte.lowerU)) return DECLINED;
       batch.addNumber(slot.id, type, isNegative ? 0 - value : value);
       return this.#endOfValue(i + 1);
     }
-    if (slot.type !== fieldType.float) return GIVEN_UP;
+    if (slot.type !== fieldType.float) return DECLINED;
     if (i < end && code === byte.dot) {
       const dot = i;
       for (i++; i < end; i++) {
@@ -326,7 +326,7 @@ export class FastLines {
       if (digits <= DIGITS_EXACT) value /= powersOfTen[fraction] as number;
     }
     if (digits > DIGITS_EXACT) {
-      if (i - start > NUMBER_BYTES_MAX) return GIVEN_UP;
+      if (i - start > NUMBER_BYTES_MAX) return DECLINED;
       value = Number(bytes.toString("latin1", first, i));
     }
     batch.addNumber(slot.id, fieldType.float, isNegative ? -value : value);
@@ -334,30 +334,30 @@ export class FastLines {
   }
 
   #readString(batch: BatchBuilder, slot: FieldSlot, start: number): number {
-    if (slot.type !== fieldType.string) return GIVEN_UP;
+    if (slot.type !== fieldType.string) return DECLINED;
     const bytes = this.#bytes;
     let high = 0;
     for (let i = start; i < this.#end; i++) {
       const code = bytes[i] as number;
-      if (code === byte.backslash) return GIVEN_UP;
+      if (code === byte.backslash) return DECLINED;
       if (code === byte.quote) {
         batch.addText(slot.id, bytes.toString(high < 0x80 ? "latin1" : "utf8", start, i));
         return this.#endOfValue(i + 1);
       }
       high |= code;
     }
-    return GIVEN_UP;
+    return DECLINED;
   }
 
   #readBoolean(batch: BatchBuilder, slot: FieldSlot, start: number): number {
-    if (slot.type !== fieldType.boolean) return GIVEN_UP;
+    if (slot.type !== fieldType.boolean) return DECLINED;
     const first = this.#bytes[start];
     const isTrue = first === byte.lowerT || first === byte.upperT;
-    if (!isTrue && first !== byte.lowerF && first !== byte.upperF) return GIVEN_UP;
+    if (!isTrue && first !== byte.lowerF && first !== byte.upperF) return DECLINED;
     if (this.#endOfValue(start + 1) < 0) {
       const word = isTrue ? "true" : "false";
       for (let i = 0; i < word.length; i++) {
-        if (this.#bytes[start + i] !== word.charCodeAt(i)) return GIVEN_UP;
+        if (this.#bytes[start + i] !== word.charCodeAt(i)) return DECLINED;
       }
       batch.addNumber(slot.id, fieldType.boolean, isTrue ? 1 : 0);
       return this.#endOfValue(start + word.length);
@@ -368,10 +368,10 @@ export class FastLines {
 
   /** Returns `at` if a value can end at that position, and -1 otherwise. */
   #endOfValue(at: number): number {
-    if (at >= this.#end) return at === this.#end ? at : GIVEN_UP;
+    if (at >= this.#end) return at === this.#end ? at : DECLINED;
     const code = this.#bytes[at];
     const ends = code === COMMA || code === byte.space || code === byte.newline;
-    return ends ? at : GIVEN_UP;
+    return ends ? at : DECLINED;
   }
 
   /** Reads the timestamp after the fields, if any; returns where the line ends. */
@@ -409,11 +409,11 @@ export class FastLines {
     let i = fieldsEnd + 1;
     const first = i;
     while (i < end && (bytes[i] as number) >= ZERO && (bytes[i] as number) <= NINE) i++;
-    if (i === first || i - first > TIME_DIGITS_MAX) return GIVEN_UP;
+    if (i === first || i - first > TIME_DIGITS_MAX) return DECLINED;
     const lineEnd = bytes[i] === byte.return ? i + 1 : i;
-    if (lineEnd < end && bytes[lineEnd] !== byte.newline) return GIVEN_UP;
-    if (unit.isAuto === true && bytes[first] === ZERO) return GIVEN_UP;
-    const precision = unit.isAuto === true ? precisionBySize(i - first, bytes[first] ?? 0) : unit;
+    if (lineEnd < end && bytes[lineEnd] !== byte.newline) return DECLINED;
+    if (unit.isAuto === true && bytes[first] === ZERO) return DECLINED;
+    const precision = unit.isAuto === true ? inferPrecision(i - first, bytes[first] ?? 0) : unit;
     const wholeEnd = Math.max(first, i - precision.digits);
     let whole = 0;
     for (let at = first; at < wholeEnd; at++) {
@@ -425,6 +425,6 @@ export class FastLines {
     }
     this.#seconds = whole * precision.secondsEach;
     this.#nanos = fraction * precision.nanosEach;
-    return this.#seconds <= SECONDS_SAFE ? lineEnd : GIVEN_UP;
+    return this.#seconds <= SECONDS_SAFE ? lineEnd : DECLINED;
   }
 }

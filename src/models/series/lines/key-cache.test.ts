@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { hashKey, KeyCache } from "./key-cache.ts";
+import { hashKey, SeriesKeyCache } from "./key-cache.ts";
 import type { HashedKey } from "./key-cache.ts";
 
 function keyOf(text: string, seed = 1): HashedKey {
@@ -9,8 +9,8 @@ function keyOf(text: string, seed = 1): HashedKey {
   return { bytes, start: 2, end, hash: hashKey(bytes, 2, { end, seed }) };
 }
 
-test("KeyCache finds added keys by their bytes and seed", () => {
-  const cache = new KeyCache<string>();
+test("SeriesKeyCache finds added keys by their bytes and seed", () => {
+  const cache = new SeriesKeyCache<string>();
   for (let i = 0; i < 5000; i++) cache.add(keyOf(`k${i}`), { measurement: "m", seriesId: i });
   for (let i = 0; i < 5000; i++) {
     assert.equal(cache.find(keyOf(`k${i}`)), "m");
@@ -22,8 +22,8 @@ test("KeyCache finds added keys by their bytes and seed", () => {
   assert.equal(cache.find(keyOf("k1")), undefined);
 });
 
-test("KeyCache evicts only keys that were unused for two generations", () => {
-  const cache = new KeyCache<string>();
+test("SeriesKeyCache evicts only keys that were unused for two generations", () => {
+  const cache = new SeriesKeyCache<string>();
   cache.add(keyOf("kept"), { measurement: "m", seriesId: 1 });
   cache.add(keyOf("lost"), { measurement: "m", seriesId: 2 });
   const long = "x".repeat(60_000);
@@ -36,8 +36,8 @@ test("KeyCache evicts only keys that were unused for two generations", () => {
   assert.equal(cache.find(keyOf("lost")), undefined);
 });
 
-test("KeyCache distinguishes keys with equal hashes", () => {
-  const cache = new KeyCache<string>();
+test("SeriesKeyCache distinguishes keys with equal hashes", () => {
+  const cache = new SeriesKeyCache<string>();
   const a = { ...keyOf("a"), hash: 7 };
   const b = { ...keyOf("b"), hash: 7 };
   cache.add(a, { measurement: "m", seriesId: 1 });

@@ -5,8 +5,8 @@
  *
  *   bytes ─▶ hash table (open addressing) ─▶ entry: position of the key bytes, series, measurement
  */
-import { wordsOf } from "./byte-words.ts";
-import { grown } from "./batch-builder.ts";
+import { wordViewOf } from "./byte-words.ts";
+import { copyToLargerArray } from "./batch-builder.ts";
 
 /**
  * The number of high hash bits that select a table. Several small tables keep each resize short.
@@ -55,18 +55,18 @@ export function hashSeed(seed: number): number {
   return Math.imul(seed ^ 0x811c9dc5, 0x85ebca6b) | 0;
 }
 
-export class KeyCache<M> {
+export class SeriesKeyCache<M> {
   #tables = newTables<M>();
   /** The buffer of the previous key, so that all keys of a request body share one DataView. */
   #bytes: Uint8Array = new Uint8Array(0);
-  #words = wordsOf(this.#bytes);
+  #words = wordViewOf(this.#bytes);
   /** The series id from the last successful find(). */
   seriesId = 0;
 
   /** Returns the key's measurement and sets `seriesId`. Returns undefined on a cache miss. */
   find(key: HashedKey): M | undefined {
     const table = this.#tableOf(key);
-    if (key.bytes !== this.#bytes) this.#words = wordsOf((this.#bytes = key.bytes));
+    if (key.bytes !== this.#bytes) this.#words = wordViewOf((this.#bytes = key.bytes));
     const measurement = table.find(key, this.#words);
     this.seriesId = table.seriesId;
     return measurement;
@@ -138,7 +138,7 @@ class KeyTable<M> {
   #ends = new Uint32Array(128);
   #series = new Uint32Array(128);
   #arena = Buffer.allocUnsafe(4096);
-  #arenaWords = wordsOf(this.#arena);
+  #arenaWords = wordViewOf(this.#arena);
   readonly #measurements: M[] = [];
   #used = 0;
 
@@ -204,7 +204,7 @@ class KeyTable<M> {
       const arena = Buffer.allocUnsafe(Math.max(end, this.#arena.length * 2));
       this.#arena.copy(arena, 0, 0, this.#used);
       this.#arena = arena;
-      this.#arenaWords = wordsOf(arena);
+      this.#arenaWords = wordViewOf(arena);
     }
     this.#arena.set(key, this.#used);
     this.#used = end;
@@ -212,10 +212,10 @@ class KeyTable<M> {
 
   #grow(): void {
     const length = this.#hashes.length * 2;
-    this.#hashes = grown(this.#hashes, new Int32Array(length));
-    this.#starts = grown(this.#starts, new Uint32Array(length));
-    this.#ends = grown(this.#ends, new Uint32Array(length));
-    this.#series = grown(this.#series, new Uint32Array(length));
+    this.#hashes = copyToLargerArray(this.#hashes, new Int32Array(length));
+    this.#starts = copyToLargerArray(this.#starts, new Uint32Array(length));
+    this.#ends = copyToLargerArray(this.#ends, new Uint32Array(length));
+    this.#series = copyToLargerArray(this.#series, new Uint32Array(length));
     this.#slots = new Int32Array(length * 2);
     for (let entry = 0; entry < this.#measurements.length; entry++) {
       this.#put(entry, this.#hashes[entry] as number);

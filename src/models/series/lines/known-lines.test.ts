@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { large, SpreadSeries } from "../../../../test/support/spread-series.ts";
 
-test("KnownLines parses lines whose metadata it has loaded, and declines all others", async (t) => {
+test("CachedLineParser parses lines whose metadata it has loaded, and declines all others", async (t) => {
   const series = await SpreadSeries.start(t, { count: 2 });
   const taught = large("m,host=a v=1,w=2i 10\nm,host=b\\ c v=1 10");
   for (const [line, isKnown] of [

@@ -6,32 +6,35 @@ import { Measurement } from "../catalog/measurement.ts";
 import type { ShardGroup } from "../catalog/shard-groups.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import type { BatchBuilder } from "./batch-builder.ts";
-import { FastLines } from "./fast-lines.ts";
-import { hashKey, KeyCache } from "./key-cache.ts";
+import { FastLineParser } from "./fast-lines.ts";
+import { hashKey, SeriesKeyCache } from "./key-cache.ts";
 import { byte } from "./line-scan.ts";
 import type { LineSource } from "./line-source.ts";
 import { GroupShape, MeasurementShape } from "./measurement-shape.ts";
 
 /** The maximum number of shard groups exported per measurement, around the one written last. */
-const GROUPS_TAUGHT_MAX = 32;
+const EXPORTED_GROUPS_MAX = 32;
 
 /** Series and field metadata from a LineWriter's cache, in a form that can be sent to a process. */
-export interface Lesson {
+export interface LineParserMetadata {
   readonly databaseId: number;
   readonly series: readonly (readonly [key: string, seriesId: number, measurementId: number])[];
-  readonly groups: readonly TaughtGroup[];
+  readonly groups: readonly GroupMetadata[];
 }
 
-interface TaughtGroup {
+interface GroupMetadata {
   readonly measurementId: number;
   readonly group: ShardGroup;
   readonly fields: readonly (readonly [raw: string, id: number, type: FieldType])[];
 }
 
 /** Exports the cached metadata of the series that occur in `source`. */
-export function lessonOf(source: LineSource, keys: KeyCache<MeasurementShape>): Lesson {
+export function exportParserMetadata(
+  source: LineSource,
+  keys: SeriesKeyCache<MeasurementShape>,
+): LineParserMetadata {
   const { bytes, database, policy } = source;
-  const series = new Map<number, Lesson["series"][number]>();
+  const series = new Map<number, LineParserMetadata["series"][number]>();
   const shapes = new Set<MeasurementShape>();
   for (let start = 0; start < bytes.length;) {
     const end = endOfKey(bytes, start);
@@ -50,13 +53,13 @@ export function lessonOf(source: LineSource, keys: KeyCache<MeasurementShape>): 
 }
 
 function groupsNear({ groups, current }: MeasurementShape): GroupShape[] {
-  const first = Math.max(0, groups.indexOf(current as GroupShape) - GROUPS_TAUGHT_MAX / 2);
-  return groups.slice(first, first + GROUPS_TAUGHT_MAX);
+  const first = Math.max(0, groups.indexOf(current as GroupShape) - EXPORTED_GROUPS_MAX / 2);
+  return groups.slice(first, first + EXPORTED_GROUPS_MAX);
 }
 
 function groupsOf(shape: MeasurementShape, policyId: number) {
   const { measurement } = shape;
-  return groupsNear(shape).flatMap(({ group, slots }): TaughtGroup[] => {
+  return groupsNear(shape).flatMap(({ group, slots }): GroupMetadata[] => {
     const fields = Array.from(slots, ([raw, { id, type }]) => [raw, id, type] as const);
     return group.policyId === policyId ? [{ measurementId: measurement.id, group, fields }] : [];
   });
@@ -68,14 +71,14 @@ function endOfKey(bytes: Buffer, start: number): number {
   return end < 0 ? bytes.length : end;
 }
 
-export class KnownLines {
-  readonly #keys = new KeyCache<MeasurementShape>();
+export class CachedLineParser {
+  readonly #keys = new SeriesKeyCache<MeasurementShape>();
   readonly #shapes = new Map<number, MeasurementShape>();
-  readonly #fast = new FastLines(this.#keys, { shapeOf: () => undefined, seriesOf: () => -1 });
+  readonly #fast = new FastLineParser(this.#keys, { shapeOf: () => undefined, seriesOf: () => -1 });
   /** The number of cached shard groups, summed over all measurements. */
   groupCount = 0;
 
-  learn({ databaseId, series, groups }: Lesson): void {
+  learn({ databaseId, series, groups }: LineParserMetadata): void {
     for (const { measurementId, group, fields } of groups) {
       const shape = this.#shapeOf(measurementId, databaseId);
       if (!shape.enter(group.policyId, group.from)) {

@@ -25,14 +25,14 @@ const causes: readonly (readonly [RegExp, string])[] = [
 const CHARACTERS_MAX = 10_000;
 
 /** Appends the likely cause to a parse error, if one is recognized. */
-export function withCause(line: string, reason: string): string {
+export function appendLikelyCause(line: string, reason: string): string {
   if (line.length > CHARACTERS_MAX) return reason;
   const cause = causes.find(([pattern]) => pattern.test(line))?.[1];
   return cause === undefined ? reason : `${reason} (it has ${cause})`;
 }
 
 /** Returns an error message if the line is not valid UTF-8. `number` is the 1-based line number. */
-export function foreignByte(line: Buffer, number: number): string | undefined {
+export function invalidUtf8Message(line: Buffer, number: number): string | undefined {
   const fault = describeUtf8Error(line, number);
   return fault === undefined ? undefined : `not UTF-8: ${fault}`;
 }

@@ -1,7 +1,14 @@
 /** Lists the measurements in a line protocol body without decoding its points. */
-import { byte, endOfContent, endOfLine, measurementOf, scanLine, skipWhite } from "./line-scan.ts";
-import { plainLines } from "./plain-lines.ts";
-import { textOf } from "../index/series-tags.ts";
+import {
+  byte,
+  endOfContent,
+  endOfLine,
+  parseMeasurementName,
+  scanLine,
+  skipWhitespace,
+} from "./line-scan.ts";
+import { normalizeLines } from "./plain-lines.ts";
+import { fromBinaryString } from "../index/series-tags.ts";
 
 /** Returns the distinct measurement names. Malformed lines are ignored. */
 export function measurementsOfLines(lines: Uint8Array): ReadonlySet<string> {
@@ -15,13 +22,15 @@ export function measurementsOfLines(lines: Uint8Array): ReadonlySet<string> {
  */
 export function* measurementOfEachLine(lines: Uint8Array): Generator<string | undefined> {
   // Normalize as the writer does, so that the permission check and the writer see the same names.
-  const bytes = plainLines(lines);
+  const bytes = normalizeLines(lines);
   for (let at = 0; at < bytes.length;) {
     const next = endOfLine(bytes, at, bytes.length);
     const end = endOfContent(bytes, at, next);
-    const start = skipWhite(bytes, at, end);
+    const start = skipWhitespace(bytes, at, end);
     at = next + 1;
     const parts = start === end || bytes[start] === byte.hash ? "" : scanLine(bytes, start, end);
-    yield typeof parts === "string" ? undefined : textOf(measurementOf(bytes, parts));
+    yield typeof parts === "string"
+      ? undefined
+      : fromBinaryString(parseMeasurementName(bytes, parts));
   }
 }

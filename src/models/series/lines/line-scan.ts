@@ -9,7 +9,7 @@
  * byte, whereas series keys check whether the previous byte is a backslash.
  */
 import { unescapeName, unescapeTag } from "./line-text.ts";
-import { decodedName, encodedKeyMark } from "./series-key.ts";
+import { percentDecodeName, encodedKeyPrefix } from "./series-key.ts";
 
 export const byte = {
   tab: 9,
@@ -38,28 +38,28 @@ export const byte = {
 } as const;
 
 /** A range of bytes within a line. */
-export interface Span {
+export interface ByteSpan {
   readonly start: number;
   readonly end: number;
 }
 
 /** The positions of a tag's key and value in a line. */
 export interface TagSpan {
-  readonly key: Span;
-  readonly value: Span;
+  readonly key: ByteSpan;
+  readonly value: ByteSpan;
 }
 
 /** The positions of the parts of a line. */
 export interface LineParts {
   /** The series key: the measurement and tags, still escaped. */
-  readonly key: Span;
+  readonly key: ByteSpan;
   /** Whether the key is percent-encoded (see series-key.ts). */
   readonly isEncoded: boolean;
-  readonly measurement: Span;
+  readonly measurement: ByteSpan;
   readonly tags: readonly TagSpan[];
-  readonly fields: Span;
+  readonly fields: ByteSpan;
   /** The timestamp, which is an empty range if the line has none. */
-  readonly time: Span;
+  readonly time: ByteSpan;
 }
 
 /** The maximum combined length of a series key and a field name. */
@@ -125,7 +125,7 @@ export function endOfContent(bytes: Buffer, start: number, next: number): number
 }
 
 /** Returns the position of the first byte at or after `start` that is not whitespace. */
-export function skipWhite(bytes: Buffer, start: number, end: number): number {
+export function skipWhitespace(bytes: Buffer, start: number, end: number): number {
   let i = start;
   for (; i < end; i++) {
     const code = bytes[i];
@@ -140,25 +140,25 @@ export function skipWhite(bytes: Buffer, start: number, end: number): number {
  */
 export function scanLine(bytes: Buffer, start: number, end: number): LineParts | string {
   const isEncoded = bytes[start] === byte.comma && bytes[start + 1] === byte.percent;
-  const key = scanKey(bytes, isEncoded ? start + encodedKeyMark.length : start, end);
+  const key = scanKey(bytes, isEncoded ? start + encodedKeyPrefix.length : start, end);
   if (typeof key === "string") return key;
   if (hasDuplicate(bytes, key.tags, isEncoded)) return "duplicate tags";
   const keyBytes = key.end - start;
   if (keyBytes > KEY_BYTES_MAX) return keyTooLong(keyBytes);
-  const fieldsStart = skipWhite(bytes, key.end, end);
+  const fieldsStart = skipWhitespace(bytes, key.end, end);
   const fieldsEnd = scanFields(bytes, fieldsStart, end);
   if (typeof fieldsEnd === "string") return fieldsEnd;
   const fields = { start: fieldsStart, end: fieldsEnd };
   const fault = checkFieldKeys(bytes, keyBytes, fields);
   if (fault !== undefined) return fault;
-  const time = scanTime(bytes, skipWhite(bytes, fieldsEnd, end), end);
+  const time = scanTime(bytes, skipWhitespace(bytes, fieldsEnd, end), end);
   if (typeof time === "string") return time;
   return { key: { start, end: key.end }, isEncoded, ...key, fields, time };
 }
 
 interface KeyParts {
   readonly end: number;
-  readonly measurement: Span;
+  readonly measurement: ByteSpan;
   readonly tags: readonly TagSpan[];
 }
 
@@ -219,12 +219,12 @@ function scanTag(bytes: Buffer, start: number, end: number): TagSpan | string {
 
 function hasDuplicate(bytes: Buffer, tags: readonly TagSpan[], isEncoded: boolean): boolean {
   if (isEncoded) {
-    const keys = keyTexts(bytes, tags).map((key) => decodedName(unescapeTag(key)));
+    const keys = keyTexts(bytes, tags).map((key) => percentDecodeName(unescapeTag(key)));
     return new Set(keys).size < tags.length;
   }
   let before = "";
   for (const [place, { key }] of tags.entries()) {
-    const text = textAt(bytes, key.start, key.end);
+    const text = binaryStringAt(bytes, key.start, key.end);
     // Ascending keys, which clients should send, cannot repeat.
     if (place > 0 && text <= before) return new Set(keyTexts(bytes, tags)).size < tags.length;
     before = text;
@@ -233,7 +233,7 @@ function hasDuplicate(bytes: Buffer, tags: readonly TagSpan[], isEncoded: boolea
 }
 
 function keyTexts(bytes: Buffer, tags: readonly TagSpan[]): string[] {
-  return tags.map(({ key }) => textAt(bytes, key.start, key.end));
+  return tags.map(({ key }) => binaryStringAt(bytes, key.start, key.end));
 }
 
 /** Returns the end position of the fields, or an error message. */
@@ -329,12 +329,14 @@ export function scanNumber(bytes: Buffer, start: number, end: number): number | 
     return i - 1 - start > INTEGER_BYTES_SAFE ? checkInteger(bytes, start, i) : i;
   }
   const isUnsure = hasExponent || i - start > FLOAT_BYTES_SAFE;
-  return isUnsure && !Number.isFinite(Number(textAt(bytes, start, i))) ? "invalid float" : i;
+  return isUnsure && !Number.isFinite(Number(binaryStringAt(bytes, start, i)))
+    ? "invalid float"
+    : i;
 }
 
 /** Checks the range of a signed integer. `end` is the position after the suffix i. */
 function checkInteger(bytes: Buffer, start: number, end: number): number | string {
-  const text = textAt(bytes, start, end - 1);
+  const text = binaryStringAt(bytes, start, end - 1);
   // Check the length first, because parsing a million digits would take minutes.
   const digits = text.replace(/^-?0*/, "").length;
   if (digits < INTEGER_DIGITS_MAX) return end;
@@ -348,7 +350,7 @@ function checkInteger(bytes: Buffer, start: number, end: number): number | strin
 function checkUnsigned(bytes: Buffer, start: number, end: number): number | string {
   if (bytes[start] === byte.minus) return invalidNumber;
   if (end - 1 - start < UNSIGNED_MAX.length) return end;
-  const text = textAt(bytes, start, end - 1);
+  const text = binaryStringAt(bytes, start, end - 1);
   const digits = text.replace(/^0*/, "");
   if ((digits.length - UNSIGNED_MAX.length || (digits > UNSIGNED_MAX ? 1 : 0)) <= 0) return end;
   const reason = `strconv.ParseUint: parsing ${JSON.stringify(text)}: value out of range`;
@@ -372,11 +374,11 @@ const BOOLEAN_BYTES_MAX = 5;
 function scanBoolean(bytes: Buffer, start: number, end: number): number | string {
   let i = start;
   while (i < end && bytes[i] !== byte.comma && bytes[i] !== byte.space) i++;
-  const isKnown = i - start <= BOOLEAN_BYTES_MAX && booleans.has(textAt(bytes, start, i));
+  const isKnown = i - start <= BOOLEAN_BYTES_MAX && booleans.has(binaryStringAt(bytes, start, i));
   return isKnown ? i : "invalid boolean";
 }
 
-function checkFieldKeys(bytes: Buffer, keyBytes: number, fields: Span): string | undefined {
+function checkFieldKeys(bytes: Buffer, keyBytes: number, fields: ByteSpan): string | undefined {
   for (let at = fields.start; at < fields.end;) {
     const keyEnd = endOfFieldKey(bytes, at, fields.end);
     // An escaped equals sign is part of the name, which can leave the field without a value.
@@ -418,7 +420,7 @@ export function endOfFieldValue(bytes: Buffer, start: number, end: number): numb
   return end;
 }
 
-function scanTime(bytes: Buffer, start: number, end: number): Span | string {
+function scanTime(bytes: Buffer, start: number, end: number): ByteSpan | string {
   let i = start;
   if (i < end && bytes[i] === byte.minus) i++;
   for (; i < end && bytes[i] !== byte.space; i++) {
@@ -435,12 +437,12 @@ export function isBlank(bytes: Buffer, start: number, end: number): boolean {
 }
 
 /** Returns the unescaped measurement name of a line, as a binary string. */
-export function measurementOf(bytes: Buffer, { measurement, isEncoded }: LineParts): string {
-  const name = unescapeName(textAt(bytes, measurement.start, measurement.end));
-  return isEncoded ? decodedName(name) : name;
+export function parseMeasurementName(bytes: Buffer, { measurement, isEncoded }: LineParts): string {
+  const name = unescapeName(binaryStringAt(bytes, measurement.start, measurement.end));
+  return isEncoded ? percentDecodeName(name) : name;
 }
 
 /** Returns a range of bytes as a binary string. */
-export function textAt(bytes: Buffer, start: number, end: number): string {
+export function binaryStringAt(bytes: Buffer, start: number, end: number): string {
   return bytes.toString("latin1", start, end);
 }

@@ -1,5 +1,5 @@
 /** Unescapes the names and values of line protocol. Names are binary strings here. */
-import { binaryOf } from "../index/series-tags.ts";
+import { toBinaryString } from "../index/series-tags.ts";
 
 /** Unescapes commas, quotes, equals signs and spaces in a measurement or field name. */
 export function unescapeName(raw: string): string {
@@ -17,4 +17,4 @@ export function unescapeString(raw: string): string {
 }
 
 /** The reserved column name, which points cannot use for a tag or a field. */
-export const timeName: string = binaryOf("time");
+export const timeColumnName: string = toBinaryString("time");

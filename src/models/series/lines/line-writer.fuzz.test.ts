@@ -14,7 +14,7 @@ import { fieldType } from "../columns/field-type.ts";
 import { LineWriter } from "./line-writer.ts";
 import { precisionOf } from "../catalog/precision.ts";
 import { SeriesIndex } from "../index/series-index.ts";
-import { noMaxima } from "../index/series-limits.ts";
+import { noCardinalityLimits } from "../index/series-limits.ts";
 import { WriteReport } from "./write-report.ts";
 
 interface Reader {
@@ -26,7 +26,7 @@ async function openReader(): Promise<Reader> {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const catalog = new Catalog(shard.tip);
   const index = new SeriesIndex(shard.tip);
-  const writer = new LineWriter({ catalog, index, max: noMaxima });
+  const writer = new LineWriter({ catalog, index, max: noCardinalityLimits });
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
   const policy = catalog.needPolicy(database);
   const read: Reader["read"] = (lines, precision = "n") => {

@@ -6,14 +6,14 @@ import { Catalog } from "../catalog/catalog.ts";
 import { LineWriter } from "./line-writer.ts";
 import { nanosecondPrecision } from "../catalog/precision.ts";
 import { SeriesIndex } from "../index/series-index.ts";
-import { noMaxima } from "../index/series-limits.ts";
+import { noCardinalityLimits } from "../index/series-limits.ts";
 import { WriteReport } from "./write-report.ts";
 
 test("LineWriter rejects new series over the limit, but accepts existing series", async () => {
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 });
   const catalog = new Catalog(shard.tip);
   const index = new SeriesIndex(shard.tip);
-  const writer = new LineWriter({ catalog, index, max: { ...noMaxima, series: 3 } });
+  const writer = new LineWriter({ catalog, index, max: { ...noCardinalityLimits, series: 3 } });
   const database = shard.run((tx) => catalog.createDatabase(tx, "db"));
   const write = (lines: string): string => {
     const report = new WriteReport();

@@ -12,15 +12,15 @@
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { BatchBuilder } from "./batch-builder.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import { FastLines } from "./fast-lines.ts";
-import type { NewKeys } from "./fast-lines.ts";
+import { FastLineParser } from "./fast-lines.ts";
+import type { SeriesKeyResolver } from "./fast-lines.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import { fieldType, fieldTypeName, isNumberType } from "../columns/field-type.ts";
-import { hashKey, KeyCache } from "./key-cache.ts";
+import { hashKey, SeriesKeyCache } from "./key-cache.ts";
 import type { HashedKey } from "./key-cache.ts";
-import { foreignByte, withCause } from "./line-cause.ts";
+import { invalidUtf8Message, appendLikelyCause } from "./line-cause.ts";
 import type { LineSource } from "./line-source.ts";
-import type { LineParts, Span } from "./line-scan.ts";
+import type { LineParts, ByteSpan } from "./line-scan.ts";
 import {
   byte,
   endOfContent,
@@ -28,29 +28,34 @@ import {
   endOfFieldValue,
   endOfLine,
   isBlank,
-  measurementOf,
+  parseMeasurementName,
   scanLine,
-  skipWhite,
-  textAt,
+  skipWhitespace,
+  binaryStringAt,
 } from "./line-scan.ts";
-import { timeName, unescapeName, unescapeString, unescapeTag } from "./line-text.ts";
+import { timeColumnName, unescapeName, unescapeString, unescapeTag } from "./line-text.ts";
 import { GroupShape, MeasurementShape } from "./measurement-shape.ts";
 import type { FieldSlot } from "./measurement-shape.ts";
 import type { Field, Measurement } from "../catalog/measurement.ts";
 import type { PointTime } from "../catalog/precision.ts";
-import { PlainTags } from "./plain-tags.ts";
-import { timeOfText } from "../catalog/precision.ts";
+import { FastTagParser } from "./plain-tags.ts";
+import { parsePointTime } from "../catalog/precision.ts";
 import type { SeriesIndex } from "../index/series-index.ts";
 import { isSeriesError } from "../catalog/series-error.ts";
-import { fieldsIn, groupAt, makeGroup, putFieldsIn } from "../catalog/shard-groups.ts";
+import {
+  fieldIdsInGroup,
+  shardGroupAt,
+  createShardGroup,
+  putGroupFieldIds,
+} from "../catalog/shard-groups.ts";
 import { SeriesLimits } from "../index/series-limits.ts";
-import type { SeriesMaxima } from "../index/series-limits.ts";
+import type { CardinalityLimits } from "../index/series-limits.ts";
 import type { Tag } from "../index/series-tags.ts";
-import { textOf, withRenamedValue } from "../index/series-tags.ts";
-import { lessonOf } from "./known-lines.ts";
-import type { Lesson } from "./known-lines.ts";
-import { decodedName } from "./series-key.ts";
-import { beyondRetention } from "./write-report.ts";
+import { fromBinaryString, withRenamedValue } from "../index/series-tags.ts";
+import { exportParserMetadata } from "./known-lines.ts";
+import type { LineParserMetadata } from "./known-lines.ts";
+import { percentDecodeName } from "./series-key.ts";
+import { beyondRetentionMessage } from "./write-report.ts";
 import { FIELDS_MAX } from "../catalog/catalog.ts";
 
 /** The limits of one slice of a request body. The slice ends when any of them is reached. */
@@ -62,7 +67,7 @@ export interface SliceLimits {
 }
 
 /** The number of lines between two checks of the elapsed time. */
-const LINES_UNASKED = 64;
+const LINES_PER_TIME_CHECK = 64;
 /**
  * The maximum number of cached shard groups over all measurements. Reaching it clears the caches.
  */
@@ -71,7 +76,7 @@ const GROUPS_MAX = 100_000;
 export interface LineWriterOptions {
   readonly catalog: Catalog;
   readonly index: SeriesIndex;
-  readonly max: SeriesMaxima;
+  readonly max: CardinalityLimits;
 }
 
 interface OpenSlice {
@@ -80,19 +85,19 @@ interface OpenSlice {
   readonly batch: BatchBuilder;
 }
 
-export class LineWriter implements NewKeys {
+export class LineWriter implements SeriesKeyResolver {
   readonly limits: SeriesLimits;
   readonly #catalog: Catalog;
   readonly #index: SeriesIndex;
-  readonly #keys = new KeyCache<MeasurementShape>();
+  readonly #keys = new SeriesKeyCache<MeasurementShape>();
   readonly #shapes = new Map<number, MeasurementShape>();
-  readonly #fast = new FastLines(this.#keys, this);
-  readonly #tags = new PlainTags();
+  readonly #fast = new FastLineParser(this.#keys, this);
+  readonly #tags = new FastTagParser();
   /** The generation for which the caches are valid. Setting it to "" invalidates them. */
   #generation = "";
   #groups = 0;
   /** The number of times that a field was added to a shard group. */
-  #entered = 0;
+  #fieldsAdded = 0;
   /** The slice that is being parsed. */
   #slice: OpenSlice | undefined;
   /** The start times, in seconds, of the shard groups that this slice created. */
@@ -111,7 +116,7 @@ export class LineWriter implements NewKeys {
    * Returns the start of the next slice, which is at or past the end of the body when done.
    */
   readSlice(slice: OpenSlice, from: number, limits: SliceLimits): number {
-    this.#forgetVoid();
+    this.#clearStaleCaches();
     const { source, batch, tx } = slice;
     const { bytes, report } = source;
     batch.begin(source.policy);
@@ -123,8 +128,8 @@ export class LineWriter implements NewKeys {
     let at = from;
     for (let lines = 0; at < stop && lines < limits.lines; lines++) {
       const next = source.isForeign === true ? -1 : this.#fast.read(at);
-      at = next >= 0 ? next : this.#readExactly(slice, at);
-      if (lines % LINES_UNASKED === LINES_UNASKED - 1 && limits.isOver()) break;
+      at = next >= 0 ? next : this.#readWithFullParser(slice, at);
+      if (lines % LINES_PER_TIME_CHECK === LINES_PER_TIME_CHECK - 1 && limits.isOver()) break;
     }
     this.#slice = undefined;
     this.#tags.forget();
@@ -132,7 +137,7 @@ export class LineWriter implements NewKeys {
     report.stored += batch.rows;
     this.#index.flush(tx);
     for (const [{ group, ids }, measurement] of this.#changed) {
-      putFieldsIn(tx, group, { measurement, ids });
+      putGroupFieldIds(tx, group, { measurement, ids });
     }
     this.limits.endSlice();
     return at;
@@ -144,12 +149,12 @@ export class LineWriter implements NewKeys {
   }
 
   /** Exports the cached metadata for lines that this writer has already parsed. */
-  lessonOf(source: LineSource): Lesson {
-    this.#forgetVoid();
-    return lessonOf(source, this.#keys);
+  lessonOf(source: LineSource): LineParserMetadata {
+    this.#clearStaleCaches();
+    return exportParserMetadata(source, this.#keys);
   }
 
-  #forgetVoid(): void {
+  #clearStaleCaches(): void {
     const { generation } = this;
     if (generation === this.#generation) return;
     this.#generation = generation;
@@ -160,34 +165,35 @@ export class LineWriter implements NewKeys {
   }
 
   /** Parses one line with the full parser, and returns the start of the next line. */
-  #readExactly(slice: OpenSlice, from: number): number {
+  #readWithFullParser(slice: OpenSlice, from: number): number {
     const { source, batch } = slice;
     const { bytes, report } = source;
     const next = endOfLine(bytes, from, bytes.length);
     const end = endOfContent(bytes, from, next);
-    const start = skipWhite(bytes, from, end);
+    const start = skipWhitespace(bytes, from, end);
     report.linesSeen++;
     if (start === end || bytes[start] === byte.hash) return next + 1;
     const line = bytes.subarray(start, end);
-    const foreign = source.isForeign === true ? foreignByte(line, report.linesSeen) : undefined;
+    const foreign =
+      source.isForeign === true ? invalidUtf8Message(line, report.linesSeen) : undefined;
     const parts = foreign ?? scanLine(bytes, start, end);
-    const time = typeof parts === "string" ? parts : timeOf(source, parts, end);
+    const time = typeof parts === "string" ? parts : parseLineTime(source, parts, end);
     if (typeof parts === "string" || typeof time === "string") {
       const reason = typeof parts === "string" ? parts : String(time);
       const text = line.toString("utf8");
-      report.fault(text, foreign ?? withCause(text, reason));
+      report.fault(text, foreign ?? appendLikelyCause(text, reason));
       report.noteLine({ start, end }, reason);
       return next + 1;
     }
     report.read++;
     if (source.oldest !== undefined && isBefore(time, source.oldest)) {
       report.dropBeyondRetention();
-      report.noteLine({ start, end }, beyondRetention);
+      report.noteLine({ start, end }, beyondRetentionMessage);
       return next + 1;
     }
-    const entered = this.#entered;
+    const entered = this.#fieldsAdded;
     const reason = this.#add(slice, parts, time);
-    if (this.#entered > entered) report.definingLines?.push(line);
+    if (this.#fieldsAdded > entered) report.definingLines?.push(line);
     if (reason !== undefined) {
       batch.dropRow();
       report.drop(reason);
@@ -200,29 +206,31 @@ export class LineWriter implements NewKeys {
   #add(slice: OpenSlice, parts: LineParts, time: PointTime): string | undefined {
     const { source, batch } = slice;
     const { bytes } = source;
-    const name = measurementOf(bytes, parts);
-    const tags = tagsOf(bytes, parts);
-    if (tags.some(([key]) => key === timeName)) {
-      return `invalid tag key: input tag "time" on measurement "${textOf(name)}" is invalid`;
+    const name = parseMeasurementName(bytes, parts);
+    const tags = parseLineTags(bytes, parts);
+    if (tags.some(([key]) => key === timeColumnName)) {
+      return `invalid tag key: input tag "time" on measurement "${fromBinaryString(name)}" is invalid`;
     }
-    const fields = fieldsOf(bytes, parts.fields);
+    const fields = parseLineFields(bytes, parts.fields);
     if (fields.length === 0) {
-      return `invalid field name: input field "time" on measurement "${textOf(name)}" is invalid`;
+      return `invalid field name: input field "time" on measurement "${fromBinaryString(name)}" is invalid`;
     }
-    const shape = this.#shapeOf(slice, textOf(name));
+    const shape = this.#shapeOf(slice, fromBinaryString(name));
     const group = this.#groupOf(slice, shape, time.seconds);
     // Validate all fields before creating any, so that a rejected point creates no fields.
     if (exceedsFields(shape.measurement, fields)) {
-      return `too many fields: measurement "${textOf(name)}" can have at most ${FIELDS_MAX}`;
+      return `too many fields: measurement "${fromBinaryString(name)}" can have at most ${FIELDS_MAX}`;
     }
     for (const field of fields) {
-      const known = group.find(field.raw) ?? formIn(shape, group, field.raw);
-      if (!takes(known, field)) return this.#refusal(slice, { shape, group, field }, known);
+      const known = group.find(field.raw) ?? variantInGroup(shape, group, field.raw);
+      if (!acceptsType(known, field))
+        return this.#typeConflictMessage(slice, { shape, group, field }, known);
     }
     for (const [place, field] of fields.entries()) {
-      const slot = group.find(field.raw) ?? this.#enterField(slice, { shape, group, field });
+      const slot = group.find(field.raw) ?? this.#addFieldToGroup(slice, { shape, group, field });
       // An earlier field of the line may have the same name.
-      if (!takes(slot, field)) return this.#refusal(slice, { shape, group, field }, slot);
+      if (!acceptsType(slot, field))
+        return this.#typeConflictMessage(slice, { shape, group, field }, slot);
       group.order[place] = slot;
       addValue(batch, slot, field.value);
     }
@@ -249,10 +257,10 @@ export class LineWriter implements NewKeys {
    */
   #groupOf({ tx, source }: OpenSlice, shape: MeasurementShape, second: number): GroupShape {
     if (!shape.enter(source.policy.id, second)) {
-      const known = groupAt(tx, source.policy.id, second);
-      const group = known ?? makeGroup(tx, source.policy, second);
+      const known = shardGroupAt(tx, source.policy.id, second);
+      const group = known ?? createShardGroup(tx, source.policy, second);
       if (known === undefined) this.#newGroups.add(group.from);
-      shape.add(new GroupShape(group, fieldsIn(tx, group, shape.measurement)));
+      shape.add(new GroupShape(group, fieldIdsInGroup(tx, group, shape.measurement)));
       if (++this.#groups >= GROUPS_MAX) this.#generation = "";
       // If the operation is undone, the cached group may no longer exist.
       tx.onUndone(() => (this.#generation = ""));
@@ -260,15 +268,15 @@ export class LineWriter implements NewKeys {
     return shape.current as GroupShape;
   }
 
-  #refusal(
+  #typeConflictMessage(
     { source }: OpenSlice,
-    { shape, group, field }: PlacedField,
-    known: Form | undefined,
+    { shape, group, field }: FieldInGroup,
+    known: FieldVariant | undefined,
   ): string {
     const { measurement } = shape;
     const { type } = field;
     const knownType = known?.type ?? type;
-    const input = `input field "${textOf(unescapeName(field.raw))}"`;
+    const input = `input field "${fromBinaryString(unescapeName(field.raw))}"`;
     const place = `${input} on measurement "${measurement.name}"`;
     const name = fieldTypeName(type);
     const knownName = fieldTypeName(knownType);
@@ -283,32 +291,32 @@ export class LineWriter implements NewKeys {
   }
 
   /** Returns the slot of a field in a shard group, adding the field to the group if necessary. */
-  #enterField({ tx }: OpenSlice, { shape, group, field }: PlacedField): FieldSlot {
+  #addFieldToGroup({ tx }: OpenSlice, { shape, group, field }: FieldInGroup): FieldSlot {
     const { measurement } = shape;
-    const name = textOf(unescapeName(field.raw));
+    const name = fromBinaryString(unescapeName(field.raw));
     const { type } = field;
     let form =
-      formIn(shape, group, field.raw) ??
+      variantInGroup(shape, group, field.raw) ??
       measurement.formsOf(name).find((each) => each.type === type);
     if (form === undefined) {
       form = this.#catalog.createField(tx, measurement, { name, type });
     }
     if (!group.ids.has(form.id)) {
       group.ids.add(form.id);
-      this.#entered++;
+      this.#fieldsAdded++;
       this.#changed.set(group, measurement);
       tx.onUndone(() => (this.#generation = ""));
     }
     return group.remember(field.raw, form);
   }
 
-  /** Implements `NewKeys`: returns the cached shape of a measurement. */
+  /** Implements `SeriesKeyResolver`: returns the cached shape of a measurement. */
   shapeOf({ database }: LineSource, name: string): MeasurementShape | undefined {
-    const measurement = this.#catalog.measurement(database, textOf(name));
+    const measurement = this.#catalog.measurement(database, fromBinaryString(name));
     return measurement === undefined ? undefined : this.#shapes.get(measurement.id);
   }
 
-  /** Implements `NewKeys`: finds or creates the series of a key, or returns -1. */
+  /** Implements `SeriesKeyResolver`: finds or creates the series of a key, or returns -1. */
   seriesOf(key: HashedKey, shape: MeasurementShape, tagsStart: number): number {
     const slice = this.#slice as OpenSlice;
     const tags = this.#tags.read(slice.source.bytes, tagsStart, key.end);
@@ -323,7 +331,7 @@ export class LineWriter implements NewKeys {
   #seriesOf(
     slice: OpenSlice,
     shape: MeasurementShape,
-    { key, tags }: { readonly key: Span; readonly tags: readonly Tag[] },
+    { key, tags }: { readonly key: ByteSpan; readonly tags: readonly Tag[] },
   ): number | string {
     const { bytes, database } = slice.source;
     const seed = database.id;
@@ -360,22 +368,22 @@ export interface LineField {
   readonly value: number | bigint | string | boolean;
 }
 
-interface PlacedField {
+interface FieldInGroup {
   readonly shape: MeasurementShape;
   readonly group: GroupShape;
   readonly field: LineField;
 }
 
 /** The properties of a field variant that determine which values it accepts. */
-type Form = Pick<Field, "id" | "type">;
+type FieldVariant = Pick<Field, "id" | "type">;
 
 /** Returns the field variant that a shard group uses, or undefined if its type is not fixed yet. */
-function formIn(
+function variantInGroup(
   { measurement }: MeasurementShape,
   group: GroupShape,
   raw: string,
 ): Field | undefined {
-  const forms = measurement.formsOf(textOf(unescapeName(raw)));
+  const forms = measurement.formsOf(fromBinaryString(unescapeName(raw)));
   return forms.find(({ id, isSet }) => isSet === true || group.ids.has(id));
 }
 
@@ -383,13 +391,13 @@ function exceedsFields(measurement: Measurement, fields: readonly LineField[]): 
   const room = FIELDS_MAX - measurement.fields.length;
   if (fields.length <= room) return false;
   const isNew = ({ raw }: LineField): boolean => {
-    return measurement.field(textOf(unescapeName(raw))) === undefined;
+    return measurement.field(fromBinaryString(unescapeName(raw))) === undefined;
   };
   return fields.filter(isNew).length > room;
 }
 
 /** Returns whether a field accepts a value's type. Float fields also accept integers. */
-function takes(known: Form | undefined, { type }: LineField): boolean {
+function acceptsType(known: FieldVariant | undefined, { type }: LineField): boolean {
   if (known === undefined || known.type === type) return true;
   return known.type === fieldType.float && isNumberType(type);
 }
@@ -414,23 +422,23 @@ function typeOf(value: LineField["value"]): FieldType {
 }
 
 /** Returns the unescaped tags of a line as binary strings. */
-export function tagsOf(bytes: Buffer, { tags, isEncoded }: LineParts): Tag[] {
-  const nameAt = ({ start, end }: Span): string => {
-    const name = unescapeTag(textAt(bytes, start, end));
-    return isEncoded ? decodedName(name) : name;
+export function parseLineTags(bytes: Buffer, { tags, isEncoded }: LineParts): Tag[] {
+  const nameAt = ({ start, end }: ByteSpan): string => {
+    const name = unescapeTag(binaryStringAt(bytes, start, end));
+    return isEncoded ? percentDecodeName(name) : name;
   };
   return tags.map(({ key, value }) => [nameAt(key), nameAt(value)]);
 }
 
 /** Parses the fields of a line, skipping any field named "time". */
-export function fieldsOf(bytes: Buffer, { start, end }: Span): LineField[] {
+export function parseLineFields(bytes: Buffer, { start, end }: ByteSpan): LineField[] {
   const fields: LineField[] = [];
   for (let at = start; at < end;) {
     const keyEnd = endOfFieldKey(bytes, at, end);
     const valueEnd = endOfFieldValue(bytes, keyEnd + 1, end);
-    const raw = textAt(bytes, at, keyEnd);
+    const raw = binaryStringAt(bytes, at, keyEnd);
     at = valueEnd + 1;
-    if (keyEnd + 1 < valueEnd && unescapeName(raw) !== timeName) {
+    if (keyEnd + 1 < valueEnd && unescapeName(raw) !== timeColumnName) {
       const value = valueOf(bytes, keyEnd + 1, valueEnd);
       const type = bytes[valueEnd - 1] === byte.lowerU ? fieldType.unsigned : typeOf(value);
       fields.push({ raw, type, value });
@@ -445,14 +453,15 @@ function valueOf(bytes: Buffer, start: number, end: number): LineField["value"] 
   if (first === byte.quote) return unescapeString(bytes.toString("utf8", start + 1, end - 1));
   if (first === byte.minus || first === byte.dot || first <= byte.nine) {
     const last = bytes[end - 1];
-    if (last === byte.lowerI || last === byte.lowerU) return BigInt(textAt(bytes, start, end - 1));
-    return Number(textAt(bytes, start, end));
+    if (last === byte.lowerI || last === byte.lowerU)
+      return BigInt(binaryStringAt(bytes, start, end - 1));
+    return Number(binaryStringAt(bytes, start, end));
   }
   return first === byte.lowerT || first === byte.upperT;
 }
 
 /** Returns the time of a line, or an error message. */
-export function timeOf(
+export function parseLineTime(
   source: Pick<LineSource, "bytes" | "now" | "precision">,
   { time }: LineParts,
   end: number,
@@ -460,7 +469,7 @@ export function timeOf(
   if (time.start === time.end) return source.now;
   const { bytes } = source;
   try {
-    const found = timeOfText(textAt(bytes, time.start, time.end), source.precision);
+    const found = parsePointTime(binaryStringAt(bytes, time.start, time.end), source.precision);
     return isBlank(bytes, time.end, end) ? found : "point is invalid";
   } catch (error) {
     if (isSeriesError(error)) return error.message;

@@ -82,7 +82,7 @@ export class MeasurementShape {
   /** Selects the cached group that contains `second`. Returns false if it is not cached. */
   enter(policyId: number, second: number): boolean {
     if (isIn(this.current, policyId, second)) return true;
-    const found = this.#groups[this.#placeAfter(policyId, second) - 1];
+    const found = this.#groups[this.#indexAfter(policyId, second) - 1];
     if (!isIn(found, policyId, second)) return false;
     this.current = found;
     return true;
@@ -91,12 +91,12 @@ export class MeasurementShape {
   /** Adds a group, and makes it the current one. */
   add(shape: GroupShape): void {
     const { policyId, from } = shape.group;
-    this.#groups.splice(this.#placeAfter(policyId, from), 0, shape);
+    this.#groups.splice(this.#indexAfter(policyId, from), 0, shape);
     this.current = shape;
   }
 
   /** Returns the index of the first group that starts after `second`. */
-  #placeAfter(policyId: number, second: number): number {
+  #indexAfter(policyId: number, second: number): number {
     let low = 0;
     let high = this.#groups.length;
     while (low < high) {

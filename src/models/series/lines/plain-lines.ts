@@ -6,24 +6,24 @@
  * only if the text has no newlines and begins with a valid line. Otherwise it is data.
  */
 import { normalizeToUtf8 } from "../../../base/plain-text.ts";
-import { byte, endOfContent, endOfLine, scanLine, skipWhite } from "./line-scan.ts";
+import { byte, endOfContent, endOfLine, scanLine, skipWhitespace } from "./line-scan.ts";
 
-export function plainLines(lines: Uint8Array): Buffer {
+export function normalizeLines(lines: Uint8Array): Buffer {
   const bytes = normalizeToUtf8(lines);
   const first = bytes.indexOf(byte.return);
   // The parser also skips a carriage return at the very end.
   if (first < 0 || first === bytes.length - 1 || bytes.includes(byte.newline)) return bytes;
   const plain = Buffer.from(bytes);
   for (let at = first; at >= 0; at = plain.indexOf(byte.return, at + 1)) plain[at] = byte.newline;
-  return isWhole(plain) ? withQuotedReturns(plain) : bytes;
+  return startsWithValidLine(plain) ? withQuotedReturns(plain) : bytes;
 }
 
 /** Returns whether the first line that is neither blank nor a comment is valid. */
-function isWhole(bytes: Buffer): boolean {
+function startsWithValidLine(bytes: Buffer): boolean {
   for (let at = 0; at < bytes.length;) {
     const next = endOfLine(bytes, at, bytes.length);
     const end = endOfContent(bytes, at, next);
-    const start = skipWhite(bytes, at, end);
+    const start = skipWhitespace(bytes, at, end);
     at = next + 1;
     if (start === end || bytes[start] === byte.hash) continue;
     return typeof scanLine(bytes, start, end) !== "string";

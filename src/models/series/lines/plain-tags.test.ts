@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { PlainTags } from "./plain-tags.ts";
+import { FastTagParser } from "./plain-tags.ts";
 
-const plainTags = new PlainTags();
+const plainTags = new FastTagParser();
 
 function read(key: string): unknown {
   const bytes = Buffer.from(`${key} v=1`);
   return plainTags.read(bytes, 1, key.length);
 }
 
-test("PlainTags reads ascending tags", () => {
+test("FastTagParser reads ascending tags", () => {
   assert.deepEqual(read("m"), []);
   assert.deepEqual(read("m,a=1,b=xy"), [
     ["a", "1"],
@@ -17,7 +17,7 @@ test("PlainTags reads ascending tags", () => {
   ]);
 });
 
-test("PlainTags reuses the object of a tag that is unchanged at the same position", () => {
+test("FastTagParser reuses the object of a tag that is unchanged at the same position", () => {
   const first = plainTags.read(Buffer.from("m,a=1,b=2,c=3"), 1, 13);
   const second = plainTags.read(Buffer.from("m,a=1,b=22,c=3"), 1, 14);
   assert.deepEqual(second, [
@@ -43,7 +43,7 @@ test("PlainTags reuses the object of a tag that is unchanged at the same positio
   assert.deepEqual(read("m,a=1"), [["a", "1"]]);
 });
 
-test("PlainTags declines unusual tags", () => {
+test("FastTagParser declines unusual tags", () => {
   for (const key of ["m,", "m,a", "m,=1", "m,a=", "m,a=1,", "m,a=b=c", "m,b=1,a=1", "m,a=1,a=2"]) {
     assert.equal(read(key), undefined, key);
   }

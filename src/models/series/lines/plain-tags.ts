@@ -3,14 +3,14 @@
  * Consecutive lines share most tags, so an unchanged tag is returned as the same object. It then
  * costs only a comparison, both here and in the index.
  */
-import { byte, textAt } from "./line-scan.ts";
-import { timeName } from "./line-text.ts";
+import { byte, binaryStringAt } from "./line-scan.ts";
+import { timeColumnName } from "./line-text.ts";
 import type { Tag } from "../index/series-tags.ts";
 
 const noTags: readonly Tag[] = [];
 const noBytes = Buffer.alloc(0);
 
-export class PlainTags {
+export class FastTagParser {
   /** The tags of the previous key, its buffer, and the start and end of each tag in that buffer. */
   #tags = noTags;
   #bytes: Buffer = noBytes;
@@ -77,9 +77,9 @@ export class PlainTags {
     if (equals === end || equals === from || bytes[equals] !== byte.equals) return undefined;
     const valueEnd = endOfPart(bytes, equals + 1, end);
     if (valueEnd === equals + 1 || bytes[valueEnd] === byte.equals) return undefined;
-    const key = textAt(bytes, from, equals);
+    const key = binaryStringAt(bytes, from, equals);
     this.#at = valueEnd;
-    return key === timeName ? undefined : [key, textAt(bytes, equals + 1, valueEnd)];
+    return key === timeColumnName ? undefined : [key, binaryStringAt(bytes, equals + 1, valueEnd)];
   }
 }
 

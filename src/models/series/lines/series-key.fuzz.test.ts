@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import fc from "fast-check";
 import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
-import { binaryOf } from "../index/series-tags.ts";
+import { toBinaryString } from "../index/series-tags.ts";
 import { measurementsOfLines } from "./line-measurements.ts";
 import { seriesKey } from "./series-key.ts";
 
@@ -21,7 +21,9 @@ test("seriesKey() round-trips any names, and leaves other lines intact", async (
       const { stored, message } = await writes.write({ database: "db", lines });
       assert.deepEqual([stored, message], [3, undefined]);
       const { id = -1 } = catalog.measurement(catalog.needDatabase("db"), measurement) ?? {};
-      const binary = tags.map(([tag, value]) => [binaryOf(tag), binaryOf(value)] as const);
+      const binary = tags.map(
+        ([tag, value]) => [toBinaryString(tag), toBinaryString(value)] as const,
+      );
       assert.equal(typeof index.look(shard.tip, id, binary), "number");
     }),
     { numRuns: 500 },

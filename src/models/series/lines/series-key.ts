@@ -6,7 +6,7 @@
  *   ,%disk,path=C:%5C used=1
  */
 
-export const encodedKeyMark = ",%";
+export const encodedKeyPrefix = ",%";
 
 type Tags = readonly (readonly [key: string, value: string])[];
 
@@ -15,7 +15,7 @@ const unusual = /[\\\n\r\0]/;
 /** Formats a series key. Names must not be empty, and tags with an empty value are omitted. */
 export function seriesKey(measurement: string, tags: Tags): string {
   const isEncoded = needsEncoding(measurement, tags);
-  let key = isEncoded ? encodedKeyMark + encoded(measurement) : escaped(measurement, /[, ]/g);
+  let key = isEncoded ? encodedKeyPrefix + encoded(measurement) : escaped(measurement, /[, ]/g);
   for (const [name, value] of tags) {
     if (value === "") continue;
     key += isEncoded
@@ -26,7 +26,7 @@ export function seriesKey(measurement: string, tags: Tags): string {
 }
 
 /** Decodes a percent-encoded name. It works on both ordinary and binary strings. */
-export function decodedName(name: string): string {
+export function percentDecodeName(name: string): string {
   return name.replaceAll(/%[0-7][\dA-F]/gi, (code) => {
     return String.fromCharCode(Number.parseInt(code.slice(1), 16));
   });

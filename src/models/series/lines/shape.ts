@@ -6,7 +6,7 @@ import { fieldType } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import type { WriteBatch } from "./write-batch.ts";
 
-export class Shape {
+export class RowShape {
   readonly number: number;
   readonly measurementId: number;
   readonly fieldIds: Uint16Array;
@@ -15,7 +15,7 @@ export class Shape {
   readonly isPlain: boolean;
   #sortedIds: readonly number[] | undefined;
 
-  constructor(number: number, row: ShapeOf) {
+  constructor(number: number, row: RowShapeFields) {
     this.number = number;
     this.measurementId = row.measurementId;
     this.fieldIds = row.fieldIds;
@@ -45,20 +45,20 @@ export class Shape {
   }
 }
 
-export interface ShapeOf {
+export interface RowShapeFields {
   readonly measurementId: number;
   readonly fieldIds: Uint16Array;
   readonly types: Uint8Array;
 }
 
 /** Interns shapes and numbers them from 0. */
-export class ShapeTable {
-  readonly all: Shape[] = [];
-  readonly #byHash = new Map<number, Shape[]>();
-  #last: Shape | undefined;
+export class RowShapeTable {
+  readonly all: RowShape[] = [];
+  readonly #byHash = new Map<number, RowShape[]>();
+  #last: RowShape | undefined;
 
   /** Returns the shape of a row of the batch, adding it if it is new. */
-  of(batch: WriteBatch, row: number): Shape {
+  of(batch: WriteBatch, row: number): RowShape {
     const last = this.#last;
     if (last !== undefined && isShapeOf(last, batch, row)) return last;
     const hash = hashOf(batch, row);
@@ -69,10 +69,10 @@ export class ShapeTable {
     return shape;
   }
 
-  #add(batch: WriteBatch, row: number, known: Shape[]): Shape {
+  #add(batch: WriteBatch, row: number, known: RowShape[]): RowShape {
     const start = batch.fieldStart[row] as number;
     const end = batch.fieldStart[row + 1] as number;
-    const shape = new Shape(this.all.length, {
+    const shape = new RowShape(this.all.length, {
       measurementId: batch.measurementIds[row] as number,
       fieldIds: batch.fieldIds.slice(start, end),
       types: batch.fieldTypes.slice(start, end),
@@ -83,7 +83,7 @@ export class ShapeTable {
   }
 }
 
-function isShapeOf(shape: Shape, batch: WriteBatch, row: number): boolean {
+function isShapeOf(shape: RowShape, batch: WriteBatch, row: number): boolean {
   const { fieldIds, types } = shape;
   const start = batch.fieldStart[row] as number;
   const count = (batch.fieldStart[row + 1] as number) - start;

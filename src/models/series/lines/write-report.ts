@@ -8,7 +8,7 @@ const LINE_SHOWN_MAX = 10_000;
 /** The maximum number of rejected lines whose positions are recorded. */
 const LINES_NOTED_MAX = 1000;
 
-export const beyondRetention = "points beyond retention policy";
+export const beyondRetentionMessage = "points beyond retention policy";
 
 /** A rejected line. Its positions refer to the request body after plainLines(). */
 export interface RefusedLine {
@@ -17,7 +17,7 @@ export interface RefusedLine {
   readonly reason: string;
 }
 
-export interface TornField {
+export interface NewGroupTypeConflict {
   /** A message that names the field, its measurement and the conflicting types. */
   readonly detail: string;
   /** The start times, in seconds, of the shard groups that the same slice created. */
@@ -43,14 +43,14 @@ export class WriteReport {
    * The first field with conflicting types in a newly created shard group. The first type wins and
    * the other points are dropped, unless the caller chooses to reject them all.
    */
-  torn: TornField | undefined;
+  torn: NewGroupTypeConflict | undefined;
   /** The first rejected lines, in input order. */
   readonly refusedLines: RefusedLine[] = [];
   /** If set, this array collects the lines that add a field to a shard group. */
   definingLines: Buffer[] | undefined;
   readonly #faults: string[] = [];
   #faultBytes = 0;
-  #untold = 0;
+  #omittedErrors = 0;
   #reason: string | undefined;
   #dropped = 0;
   #beyondRetention = 0;
@@ -67,7 +67,7 @@ export class WriteReport {
     const shown = line.length <= LINE_SHOWN_MAX ? line : `${line.slice(0, LINE_SHOWN_MAX)}…`;
     const text = `unable to parse '${shown}': ${reason}`;
     this.#faultBytes += text.length;
-    if (this.#faultBytes > FAULT_BYTES_MAX && this.#faults.length > 0) this.#untold++;
+    if (this.#faultBytes > FAULT_BYTES_MAX && this.#faults.length > 0) this.#omittedErrors++;
     else this.#faults.push(text);
   }
 
@@ -89,17 +89,17 @@ export class WriteReport {
 
   /** The number of lines that could not be parsed. */
   get unreadable(): number {
-    return this.#faults.length + this.#untold;
+    return this.#faults.length + this.#omittedErrors;
   }
 
   /** The error message for the client, or undefined if all points were stored. */
   get message(): string | undefined {
     if (this.#reason !== undefined) return partial(this.#reason, this.#dropped);
     if (this.#beyondRetention > 0) {
-      return partial(beyondRetention, this.#beyondRetention);
+      return partial(beyondRetentionMessage, this.#beyondRetention);
     }
     if (this.#faults.length === 0) return undefined;
-    const more = this.#untold === 0 ? [] : [`and ${this.#untold} more lines`];
+    const more = this.#omittedErrors === 0 ? [] : [`and ${this.#omittedErrors} more lines`];
     const faults = [...this.#faults, ...more].join("\n");
     return this.read === 0 ? faults : partial(faults, 0);
   }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { hasCode, openTestShard } from "../../../../test/support/test-shard.ts";
-import { blockPrefix, dropPrefix, rangeOf } from "../catalog/rows.ts";
+import { blockPrefix, dropPrefix, prefixKeyRange } from "../catalog/rows.ts";
 import { SeriesStorage } from "./storage.ts";
 
 async function opened() {
@@ -15,13 +15,13 @@ async function opened() {
     return shard.execute((tx) => storage.write(tx, batch));
   };
   const count = (prefix: string) => {
-    const { start, end } = rangeOf(prefix);
+    const { start, end } = prefixKeyRange(prefix);
     return [...shard.tip.range(start, end)].length;
   };
   return { shard, storage, errors, write, count };
 }
 
-test("Background removes the blocks of dropped series, then the drop marker", async () => {
+test("StorageMaintenance removes the blocks of dropped series, then the drop marker", async () => {
   const { shard, storage, write, count } = await opened();
   await write(1);
   await write(2);
@@ -36,7 +36,7 @@ test("Background removes the blocks of dropped series, then the drop marker", as
   await shard.close();
 });
 
-test("Background does nothing after close()", async () => {
+test("StorageMaintenance does nothing after close()", async () => {
   const { shard, storage, errors, write } = await opened();
   await write(1);
   await storage.close();

@@ -14,14 +14,19 @@ import type { Clock, Timer } from "../../../ports/clock.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import { BlockEdit, readBlocks } from "./block-rows.ts";
-import type { Drop, Drops } from "./drop.ts";
+import type { DropMarker, DropMarkers } from "./drop.ts";
 import type { Head } from "./head.ts";
-import type { Heads } from "./heads.ts";
-import { Merger } from "./merger.ts";
-import { allSpans, rangeOf, windowPrefix, windowsOf } from "../catalog/rows.ts";
-import { Sealer } from "./sealer.ts";
+import type { HeadList } from "./heads.ts";
+import { BlockMerger } from "./merger.ts";
+import {
+  allSpanClasses,
+  prefixKeyRange,
+  windowPrefix,
+  policyWindowsRange,
+} from "../catalog/rows.ts";
+import { HeadSealer } from "./sealer.ts";
 import { readWindows } from "./window-stats.ts";
-import type { Window } from "./window-stats.ts";
+import type { StoredWindow } from "./window-stats.ts";
 
 /** The number of series whose blocks one operation removes. */
 const SERIES_PER_OPERATION = 256;
@@ -40,18 +45,18 @@ const IDLE_TICKS = 12;
 const LARGE_IDLE_TICKS = 1;
 const LARGE_BYTES = 4 * 1024 * 1024;
 
-const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allSpans };
+const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allSpanClasses };
 
-export interface BackgroundOptions {
+export interface StorageMaintenanceOptions {
   readonly shard: Shard;
   readonly clock: Clock;
   readonly onError: (error: unknown) => void;
-  readonly heads: Heads;
-  readonly drops: Drops;
+  readonly heads: HeadList;
+  readonly drops: DropMarkers;
 }
 
-export class Background {
-  readonly #options: BackgroundOptions;
+export class StorageMaintenance {
+  readonly #options: StorageMaintenanceOptions;
   #last: Promise<unknown> = Promise.resolve();
   /** Resolves when the latest work() call has finished. */
   #work: Promise<unknown> = Promise.resolve();
@@ -67,7 +72,7 @@ export class Background {
    */
   #seen: { readonly head: Head; readonly rows: number; readonly ticks: number } | undefined;
 
-  constructor(options: BackgroundOptions) {
+  constructor(options: StorageMaintenanceOptions) {
     this.#options = options;
   }
 
@@ -95,7 +100,7 @@ export class Background {
   requestSeal(): void {
     if (this.#isSealRequested || this.#isClosed) return;
     this.#isSealRequested = true;
-    this.#quietly(this.seal());
+    this.#reportFailureOf(this.seal());
   }
 
   /** Seals frozen heads, removes dropped series, and merges the windows that need it. */
@@ -124,7 +129,7 @@ export class Background {
       while (await this.step(operation));
     };
     const work = repeat();
-    this.#quietly(work);
+    this.#reportFailureOf(work);
     this.#work = work.catch(() => undefined);
     await this.#work;
   }
@@ -196,7 +201,7 @@ export class Background {
     // A frozen head accepts no writes, so all of it is durable once this empty operation is.
     await this.step(() => undefined);
     await this.#allDurable();
-    const sealer = new Sealer(head, shard.tip, drops);
+    const sealer = new HeadSealer(head, shard.tip, drops);
     for (let isDone = false; !isDone && heads.all.includes(head);) {
       isDone = await this.freeingStep((tx) => {
         const isLast = sealer.seal(tx);
@@ -209,10 +214,10 @@ export class Background {
 
   async #mergeWindows(seals: number): Promise<void> {
     const { shard } = this.#options;
-    const { start, end } = rangeOf(windowPrefix);
+    const { start, end } = prefixKeyRange(windowPrefix);
     for (const window of readWindows(shard.tip, { start, end })) {
       if (window.stats.seals < seals) continue;
-      const merger = new Merger(window);
+      const merger = new BlockMerger(window);
       while (!merger.isDone) {
         // Finish sealing before each step. A block merged from a partly sealed series would have
         // the same sequence number as the remainder, and neither would take precedence.
@@ -233,9 +238,9 @@ export class Background {
     }
   }
 
-  async #removeSeries(drop: Drop, seriesIds: Uint32Array): Promise<void> {
+  async #removeSeries(drop: DropMarker, seriesIds: Uint32Array): Promise<void> {
     for (const policyId of drop.policyIds) {
-      for (const window of readWindows(this.#options.shard.tip, windowsOf(policyId))) {
+      for (const window of readWindows(this.#options.shard.tip, policyWindowsRange(policyId))) {
         for (let start = 0; start < seriesIds.length; start += SERIES_PER_OPERATION) {
           const part = seriesIds.subarray(start, start + SERIES_PER_OPERATION);
           await this.freeingStep((tx) => removeBlocks(tx, window, part));
@@ -258,8 +263,8 @@ export class Background {
     const isIdle = rows > 0 && ticks >= (isLarge ? LARGE_IDLE_TICKS : IDLE_TICKS);
     if (isIdle) {
       heads.freeze();
-      this.#quietly(this.#settle());
-    } else if (this.#hasFreed) this.#quietly(this.#flushAll());
+      this.#reportFailureOf(this.#mergeAndFlush());
+    } else if (this.#hasFreed) this.#reportFailureOf(this.#flushAll());
     this.#hasFreed = false;
     const isLeft = heads.oldestFrozen !== undefined || drops.lastHead > 0;
     if (isLeft) this.requestSeal();
@@ -267,7 +272,7 @@ export class Background {
   }
 
   /** Merges and flushes the written points, so that their log segments can be trimmed. */
-  async #settle(): Promise<void> {
+  async #mergeAndFlush(): Promise<void> {
     await this.merge();
     if (!this.#isClosed) await this.#options.shard.flush();
   }
@@ -279,7 +284,7 @@ export class Background {
     if (!this.#isClosed) await shard.flush();
   }
 
-  #quietly(work: Promise<void>): void {
+  #reportFailureOf(work: Promise<void>): void {
     work.catch((error: unknown) => {
       if (!this.#isClosed) this.#options.onError(error);
       // Wake the writes that wait for capacity, so that they see the failure instead of hanging.
@@ -288,7 +293,7 @@ export class Background {
   }
 }
 
-function removeBlocks(tx: Transaction, window: Window, seriesIds: Uint32Array): void {
+function removeBlocks(tx: Transaction, window: StoredWindow, seriesIds: Uint32Array): void {
   const edit = new BlockEdit(tx, window);
   for (const seriesId of seriesIds) {
     for (const block of readBlocks(tx, { ...window, seriesId }, wholeWindow)) edit.remove(block);

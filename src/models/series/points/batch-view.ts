@@ -1,19 +1,23 @@
 /** A view of recently written batches alone, which ignores all other stored points. */
 import { WindowCache } from "./window-stats.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
-import { Drops } from "./drop.ts";
+import { DropMarkers } from "./drop.ts";
 import { Head } from "./head.ts";
 import type { SeriesView } from "../columns/series-scan.ts";
 import { StorageView } from "./view.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
 /** An empty snapshot, since all points come from the batches. */
-const nothing: Snapshot = { get: () => undefined, range: () => [], release: () => {} };
+const emptySnapshot: Snapshot = { get: () => undefined, range: () => [], release: () => {} };
 
 /** Returns a view of the batches' points. For equal times, newer values override older ones. */
 export function viewOfBatches(batches: readonly WriteBatch[]): SeriesView {
   const head = new Head(0);
   for (const batch of batches) head.append(batch);
   head.durableRows = head.rowCount;
-  return new StorageView(nothing, { heads: [head], drops: new Drops(), stored: new WindowCache() });
+  return new StorageView(emptySnapshot, {
+    heads: [head],
+    drops: new DropMarkers(),
+    stored: new WindowCache(),
+  });
 }

@@ -1,10 +1,10 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { ReadView, Row } from "../../../store/base-tree.ts";
-import { BlockAhead } from "./block-ahead.ts";
+import { BlockReadAhead } from "./block-ahead.ts";
 import { encodeBlock } from "./block.ts";
 import { fieldType } from "../columns/field-type.ts";
-import { blockKeyIn, blockWindowPrefix } from "../catalog/rows.ts";
+import { blockKeyInWindow, blockWindowPrefix } from "../catalog/rows.ts";
 
 const at = { policyId: 1, startHour: 0 };
 const bytes = encodeBlock({
@@ -19,7 +19,12 @@ function storeOf(blocks: ReadonlyMap<number, number>): ReadView & { looks: numbe
   const rows: Row[] = [];
   for (const [seriesId, count] of blocks) {
     for (let first = 0; first < count; first++) {
-      const key = blockKeyIn(blockWindowPrefix(at), { seriesId, span: 0, first, sequence: 1 });
+      const key = blockKeyInWindow(blockWindowPrefix(at), {
+        seriesId,
+        span: 0,
+        first,
+        sequence: 1,
+      });
       rows.push([key, bytes]);
     }
   }
@@ -37,7 +42,7 @@ function storeOf(blocks: ReadonlyMap<number, number>): ReadView & { looks: numbe
 test("BlockAhead returns all blocks of series with ascending ids in few lookups", () => {
   const stored = new Map(Array.from({ length: 5000 }, (_, id) => [id + 1, (id % 3) + 1]));
   const store = storeOf(stored);
-  const ahead = new BlockAhead(store, at);
+  const ahead = new BlockReadAhead(store, at);
   let told = 0;
   for (let id = 1; id <= 6000; id += id % 7 === 0 ? 2 : 1) {
     const blocks = ahead.blocksOf(id);
@@ -57,7 +62,7 @@ const useless: readonly (readonly [string, number, (place: number) => number])[]
 for (const [name, blocks, idAt] of useless) {
   test(`BlockAhead falls back to individual lookups for ${name}`, () => {
     const store = storeOf(new Map(Array.from({ length: 100 }, (_, id) => [id + 1, blocks])));
-    const ahead = new BlockAhead(store, at);
+    const ahead = new BlockReadAhead(store, at);
     for (let place = 0; place < 100; place++) ahead.blocksOf(idAt(place));
     assert.ok(store.looks <= 1, `${store.looks} looks`);
   });

@@ -8,8 +8,8 @@
 import type { ReadView, Row } from "../../../store/base-tree.ts";
 import type { StoredBlock } from "./block-rows.ts";
 import { storedBlock } from "./block-rows.ts";
-import { blocksOfWindow, readBlockKey } from "../catalog/rows.ts";
-import type { WindowPlace } from "../catalog/rows.ts";
+import { windowBlocksRange, readBlockKey } from "../catalog/rows.ts";
+import type { WindowId } from "../catalog/rows.ts";
 
 /** The number of requests with ascending ids after which read-ahead starts. */
 const RISING_MIN = 8;
@@ -20,9 +20,9 @@ const SPARSE_MAX = 16;
 /** With more blocks per series than this, it is faster to look up only the needed blocks. */
 const BLOCKS_OF_SERIES_MAX = 8;
 
-export class BlockAhead {
+export class BlockReadAhead {
   readonly #view: ReadView;
-  readonly #at: WindowPlace;
+  readonly #at: WindowId;
   #last = 0;
   #rising = 0;
   #limit = ROWS_MIN;
@@ -32,7 +32,7 @@ export class BlockAhead {
   #end = 0;
   #used = 0;
 
-  constructor(view: ReadView, at: WindowPlace) {
+  constructor(view: ReadView, at: WindowId) {
     this.#view = view;
     this.#at = at;
   }
@@ -70,7 +70,7 @@ export class BlockAhead {
   #readFrom(seriesId: number): boolean {
     const isOfUse = this.#end === 0 || this.#used * SPARSE_MAX >= this.#rows.length;
     this.#limit = isOfUse ? Math.min(this.#limit * 2, ROWS_MAX) : ROWS_MIN;
-    const { start, end } = blocksOfWindow(this.#at, seriesId);
+    const { start, end } = windowBlocksRange(this.#at, seriesId);
     const rows = [...this.#view.range(start, end, { limit: this.#limit })];
     const ids = new Set(rows.map(([key]) => readBlockKey(key).seriesId));
     const isDense = rows.length > ids.size * BLOCKS_OF_SERIES_MAX;

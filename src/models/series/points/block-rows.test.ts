@@ -6,7 +6,7 @@ import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { BlockEdit, readBlocks } from "./block-rows.ts";
 import { Head } from "./head.ts";
 import { HeadSource } from "./head-source.ts";
-import { noStats, readStats } from "./window-stats.ts";
+import { emptyWindowStats, readWindowStats } from "./window-stats.ts";
 
 const at = { policyId: 1, startHour: 0, seriesId: 4 };
 const all = { from: 0, to: Number.POSITIVE_INFINITY, spans: 0 };
@@ -33,7 +33,7 @@ test("BlockEdit keeps the statistics of the window in step with its blocks", asy
     [1024, 3],
     [452, 3],
   ]);
-  const stats = readStats(shard.tip, at);
+  const stats = readWindowStats(shard.tip, at);
   const bytes = blocks.reduce((sum, block) => sum + block.source.byteLength, 0);
   const dirty = { dirtyFrom: 0, dirtyTo: 2499e9 };
   const { spans } = stats;
@@ -45,7 +45,7 @@ test("BlockEdit keeps the statistics of the window in step with its blocks", asy
     for (const block of blocks) edit.remove(block);
     edit.finish();
   });
-  assert.deepEqual(readStats(shard.tip, at), noStats);
+  assert.deepEqual(readWindowStats(shard.tip, at), emptyWindowStats);
   assert.deepEqual(readBlocks(shard.tip, at, all), []);
   await shard.close();
 });

@@ -10,25 +10,25 @@ import type { Column } from "../columns/column.ts";
 import type { Head } from "./head.ts";
 import { MergedSource } from "./merged-source.ts";
 import {
-  forgetNewest,
-  hasNewest,
+  deleteNewestPoint,
+  hasNewestPoint,
   NEWEST_POINTS_MIN,
-  putNewest,
-  readNewest,
+  putNewestPoint,
+  readNewestPoint,
 } from "./newest-point.ts";
-import type { NewestSource } from "./newest-point.ts";
+import type { SourceWithColumns } from "./newest-point.ts";
 import type { PointSource } from "./point-source.ts";
 import {
-  allSpans,
-  blockKeyIn,
-  blocksBetween,
+  allSpanClasses,
+  blockKeyInWindow,
+  blockRangesBetween,
   blockWindowPrefix,
   readBlockKey,
-  spanOf,
+  spanClassOf,
 } from "../catalog/rows.ts";
-import type { WindowPlace } from "../catalog/rows.ts";
+import type { WindowId } from "../catalog/rows.ts";
 import { OFFSET_END } from "../catalog/series-time.ts";
-import { readStats, writeStats } from "./window-stats.ts";
+import { readWindowStats, writeWindowStats } from "./window-stats.ts";
 import type { WindowStats } from "./window-stats.ts";
 
 /**
@@ -39,7 +39,7 @@ export const BLOCK_BYTES_MAX = 1024 * 1024;
 /**
  * An operation starts no new block after writing this many bytes, so it fits in one NATS message.
  */
-export const OPERATION_BYTES = 512 * 1024;
+export const BLOCK_BYTES_PER_OPERATION = 512 * 1024;
 
 /** A block together with its row key. */
 export interface StoredBlock {
@@ -47,7 +47,7 @@ export interface StoredBlock {
   readonly source: BlockSource;
 }
 
-export interface SeriesWindow extends WindowPlace {
+export interface SeriesWindow extends WindowId {
   readonly seriesId: number;
 }
 
@@ -58,7 +58,7 @@ export function readBlocks(
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): StoredBlock[] {
   const blocks: StoredBlock[] = [];
-  for (const { start, end } of blocksBetween(at, range)) {
+  for (const { start, end } of blockRangesBetween(at, range)) {
     for (const [key, bytes] of view.range(start, end)) blocks.push(storedBlock(key, bytes));
   }
   return blocks;
@@ -71,7 +71,7 @@ export function blockSizes(
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): number[] {
   const sizes: number[] = [];
-  for (const { start, end } of blocksBetween(at, range)) {
+  for (const { start, end } of blockRangesBetween(at, range)) {
     for (const [, bytes] of view.range(start, end)) sizes.push(bytes.length);
   }
   return sizes;
@@ -84,9 +84,9 @@ export function firstBlock(
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): PointSource | undefined {
   let first: PointSource | undefined;
-  // Starting at 1 or later makes blocksBetween() return a separate range for each span class.
+  // Starting at 1 or later makes blockRangesBetween() return a separate range for each span class.
   const from = Math.max(1, range.from);
-  for (const { start, end } of blocksBetween(at, { ...range, from })) {
+  for (const { start, end } of blockRangesBetween(at, { ...range, from })) {
     for (const [key, bytes] of view.range(start, end)) {
       const { source } = storedBlock(key, bytes);
       if (source.lastOffset < range.from) continue;
@@ -101,15 +101,15 @@ export function firstBlock(
  * Returns the latest start offset of the blocks that may overlap the range, or undefined if there
  * are none.
  */
-export function lastFirstOffset(
+export function latestBlockStart(
   view: ReadView,
   at: SeriesWindow,
   range: { readonly from: number; readonly to: number; readonly spans: number },
 ): number | undefined {
   let last: number | undefined;
-  // Starting at 1 or later makes blocksBetween() return a separate range for each span class.
+  // Starting at 1 or later makes blockRangesBetween() return a separate range for each span class.
   const from = Math.max(1, range.from);
-  for (const { start, end } of blocksBetween(at, { ...range, from })) {
+  for (const { start, end } of blockRangesBetween(at, { ...range, from })) {
     for (const [key] of view.range(start, end, { reverse: true, limit: 1 })) {
       last = Math.max(last ?? 0, readBlockKey(key).first);
     }
@@ -121,7 +121,7 @@ export function lastFirstOffset(
  * Returns the blocks of a series that overlap the range, plus all blocks that overlap those,
  * transitively. Only blocks with a sequence number up to `range.head` are considered.
  */
-export function readOverlapping(
+export function readOverlappingBlocks(
   view: ReadView,
   at: SeriesWindow,
   range: {
@@ -160,7 +160,7 @@ interface NewBlock {
 /** Modifies the blocks of one window in one transaction. finish() then updates the statistics. */
 export class BlockEdit {
   readonly #tx: Transaction;
-  readonly #window: WindowPlace;
+  readonly #window: WindowId;
   readonly #prefix: Key;
   readonly #stats: WindowStats;
   #points = 0;
@@ -173,11 +173,11 @@ export class BlockEdit {
   /** Whether this edit has written newest-point rows. */
   #hasNewest = false;
 
-  constructor(tx: Transaction, window: WindowPlace) {
+  constructor(tx: Transaction, window: WindowId) {
     this.#tx = tx;
     this.#window = window;
     // Read before writing, because a read after many writes forces the transaction to sort them.
-    this.#stats = readStats(tx, window);
+    this.#stats = readWindowStats(tx, window);
     this.#prefix = blockWindowPrefix(window);
   }
 
@@ -188,15 +188,15 @@ export class BlockEdit {
 
   /** Whether this edit has reached the size limit of one operation. */
   get isFull(): boolean {
-    return this.#written >= OPERATION_BYTES;
+    return this.#written >= BLOCK_BYTES_PER_OPERATION;
   }
 
   /**
    * Writes a head's deduplicated points of one series as blocks, beginning at row `start`. Writes
    * at least one block, stops when the edit is full, and returns the first unwritten row.
    */
-  seal(seriesId: number, sealed: NewestSource, start: number): number {
-    if (start === 0) this.#noteNewest(seriesId, sealed);
+  seal(seriesId: number, sealed: SourceWithColumns, start: number): number {
+    if (start === 0) this.#updateNewestPoint(seriesId, sealed);
     const end = sealed.source.count;
     let next = start;
     do next = this.#putBlock(seriesId, sealed, { start: next, end });
@@ -209,7 +209,7 @@ export class BlockEdit {
    */
   put(seriesId: number, source: PointSource, rows: { start: number; end: number }): void {
     if (rows.start === rows.end) return;
-    const points = { source, columns: columnsOf(source) };
+    const points = { source, columns: sourceColumns(source) };
     for (let { start } = rows; start < rows.end;) {
       start = this.#putBlock(seriesId, points, { start, end: rows.end });
     }
@@ -218,7 +218,7 @@ export class BlockEdit {
   /** Writes as many rows as fit in one block, and returns the first unwritten row. */
   #putBlock(
     seriesId: number,
-    { source, columns }: NewestSource,
+    { source, columns }: SourceWithColumns,
     rows: { readonly start: number; readonly end: number },
   ): number {
     const offsets = source.offsets();
@@ -239,21 +239,21 @@ export class BlockEdit {
    * Removes the series' newest-point row. It must be called when points of the series are deleted.
    */
   forgetNewest(seriesId: number): void {
-    if (this.#mayHaveNewest()) forgetNewest(this.#tx, this.#window, seriesId);
+    if (this.#mayHaveNewest()) deleteNewestPoint(this.#tx, this.#window, seriesId);
   }
 
-  #noteNewest(seriesId: number, sealed: NewestSource): void {
+  #updateNewestPoint(seriesId: number, sealed: SourceWithColumns): void {
     const at = { ...this.#window, seriesId };
     const { count, lastOffset: from } = sealed.source;
-    const known = this.#mayHaveNewest() ? readNewest(this.#tx, at, seriesId) : undefined;
+    const known = this.#mayHaveNewest() ? readNewestPoint(this.#tx, at, seriesId) : undefined;
     if (known === undefined ? count < NEWEST_POINTS_MIN : known.lastOffset > from) return;
-    const range = { from, to: OFFSET_END, spans: allSpans };
+    const range = { from, to: OFFSET_END, spans: allSpanClasses };
     const others = known === undefined ? readBlocks(this.#tx, at, range) : [{ source: known }];
     const rivals = others.flatMap(({ source }) => (source.lastOffset >= from ? [source] : []));
     this.#hasNewest = true;
-    if (rivals.length === 0) return putNewest(this.#tx, at, sealed);
+    if (rivals.length === 0) return putNewestPoint(this.#tx, at, sealed);
     const source = new MergedSource([sealed.source, ...rivals]);
-    putNewest(this.#tx, at, { source, columns: columnsOf(source) });
+    putNewestPoint(this.#tx, at, { source, columns: sourceColumns(source) });
   }
 
   #mayHaveNewest(): boolean {
@@ -264,7 +264,7 @@ export class BlockEdit {
    * Writes a single row of a head as a block. Returns false if the caller must use seal() instead.
    */
   putPoint(seriesId: number, head: Head, row: number): boolean {
-    if (this.#mayHaveNewest() && hasNewest(this.#tx, this.#window, seriesId)) return false;
+    if (this.#mayHaveNewest() && hasNewestPoint(this.#tx, this.#window, seriesId)) return false;
     const bytes = encodePoint(head, row);
     if (bytes === undefined) return false;
     const first = head.offsetOf(row);
@@ -274,8 +274,8 @@ export class BlockEdit {
 
   #putBytes(bytes: Uint8Array, block: NewBlock): void {
     const { seriesId, sequence, first, last } = block;
-    const span = spanOf(last - first);
-    this.#tx.put(blockKeyIn(this.#prefix, { seriesId, span, first, sequence }), bytes);
+    const span = spanClassOf(last - first);
+    this.#tx.put(blockKeyInWindow(this.#prefix, { seriesId, span, first, sequence }), bytes);
     this.#written += bytes.length;
     this.#spans |= 1 << span;
     this.#from = Math.min(this.#from, first);
@@ -303,7 +303,7 @@ export class BlockEdit {
     const stats = this.#stats;
     const isDirtier = isDirty && this.#from <= this.#to;
     const dirty = stats.dirtyFrom <= stats.dirtyTo ? stats : { dirtyFrom: this.#from, dirtyTo: 0 };
-    writeStats(this.#tx, this.#window, {
+    writeWindowStats(this.#tx, this.#window, {
       points: stats.points + this.#points,
       blocks: stats.blocks + this.#blocks,
       bytes: stats.bytes + this.#bytes,
@@ -322,7 +322,7 @@ export class BlockEdit {
   }
 }
 
-export function columnsOf(source: PointSource): readonly (readonly [number, Column])[] {
+export function sourceColumns(source: PointSource): readonly (readonly [number, Column])[] {
   const columns: (readonly [number, Column])[] = [];
   for (const id of source.fieldIds()) {
     const column = source.column(id);

@@ -16,7 +16,7 @@
  *
  * The first offset is stored in the row's key. Columns are decoded on demand.
  */
-import type { Column, Presence } from "../columns/column.ts";
+import type { Column, PresenceFlags } from "../columns/column.ts";
 import { fieldType, isFieldType, isNumberType } from "../columns/field-type.ts";
 import type { FieldType } from "../columns/field-type.ts";
 import { decodeColumn, encodeColumn } from "../columns/column-codec.ts";
@@ -24,9 +24,9 @@ import { encodeFloats } from "../columns/float-codec.ts";
 import type { Head } from "./head.ts";
 import { decodeIntegers, encodeIntegers } from "../columns/integer-codec.ts";
 import type { PointSource } from "./point-source.ts";
-import { corruption, SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
+import { corruptPointsError, SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
 import type { ColumnSummary } from "../columns/series-scan.ts";
-import { columnKinds, summaryOf } from "../columns/summary.ts";
+import { columnKinds, readColumnSummary } from "../columns/summary.ts";
 
 /** The maximum number of points in a block. */
 export const BLOCK_POINTS_MAX = 1024;
@@ -116,7 +116,7 @@ function encodeEntry(column: Column, start: number, end: number): void {
   if (coded.summary.sum !== undefined) directory.double(coded.summary.sum);
 }
 
-function hasAny(present: Presence, start: number, end: number): boolean {
+function hasAny(present: PresenceFlags, start: number, end: number): boolean {
   if (present === undefined) return true;
   for (let i = start; i < end; i++) if (present[i] === 1) return true;
   return false;
@@ -170,7 +170,7 @@ export class BlockSource implements PointSource {
     this.#bytes = bytes;
     this.firstOffset = place.first;
     const reader = new SeriesReader(bytes);
-    if (reader.u8() !== FORMAT) throw corruption("the format of a block is not 1");
+    if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a block is not 1");
     this.count = reader.count(1, BLOCK_POINTS_MAX);
     this.lastOffset = place.first + reader.count(0, DISTANCE_MAX);
     const timesLength = reader.count(0, reader.left);
@@ -182,7 +182,7 @@ export class BlockSource implements PointSource {
       entry.start = at;
       at += entry.length;
     }
-    if (at !== bytes.length) throw corruption("a block is not as long as its columns");
+    if (at !== bytes.length) throw corruptPointsError("a block is not as long as its columns");
   }
 
   offsets(): Float64Array {
@@ -201,7 +201,7 @@ export class BlockSource implements PointSource {
     const { type, kind, count } = entry;
     const reader = new SeriesReader(this.#bytes.subarray(entry.start, entry.start + entry.length));
     const column = decodeColumn(reader, { type, kind, count, points: this.count });
-    if (reader.left > 0) throw corruption("a column has bytes after its last value");
+    if (reader.left > 0) throw corruptPointsError("a column has bytes after its last value");
     this.#columns.set(fieldId, column);
     return column;
   }
@@ -220,16 +220,17 @@ export class BlockSource implements PointSource {
     if (this.#timesAt === this.#timesEnd) return evenOffsets(first, last, count);
     const reader = new SeriesReader(this.#bytes.subarray(this.#timesAt, this.#timesEnd));
     const power = reader.u8();
-    if (power > POWER_MAX) throw corruption(`times are in units of 10^${power} ns`);
+    if (power > POWER_MAX) throw corruptPointsError(`times are in units of 10^${power} ns`);
     const unit = 10 ** power;
     const offsets = decodeIntegers(reader, count);
     let before = Number.NEGATIVE_INFINITY;
     for (let i = 0; i < count; i++) {
       const offset = (offsets[i] as number) * unit + first;
-      if (offset <= before) throw corruption("times of a block do not ascend");
+      if (offset <= before) throw corruptPointsError("times of a block do not ascend");
       offsets[i] = before = offset;
     }
-    if (offsets[0] !== first || before !== last) throw corruption("times do not match the header");
+    if (offsets[0] !== first || before !== last)
+      throw corruptPointsError("times do not match the header");
     return offsets;
   }
 }
@@ -237,7 +238,7 @@ export class BlockSource implements PointSource {
 function evenOffsets(first: number, last: number, count: number): Float64Array {
   const step = count === 1 ? 0 : (last - first) / (count - 1);
   if (count > 1 && (step < 1 || !Number.isInteger(step))) {
-    throw corruption("times of a block are not even");
+    throw corruptPointsError("times of a block are not even");
   }
   const offsets = new Float64Array(count);
   for (let i = 0; i < count; i++) offsets[i] = first + i * step;
@@ -252,10 +253,10 @@ function readEntries(reader: SeriesReader, points: number): readonly ColumnEntry
     fieldId += reader.count(i === 0 ? 0 : 1, 0xffff);
     const kind = reader.u8();
     const type = (kind & columnKinds.type) as FieldType;
-    if (!isFieldType(type)) throw corruption("no such type");
+    if (!isFieldType(type)) throw corruptPointsError("no such type");
     const length = reader.count(0, reader.left);
     const count = (kind & columnKinds.sparse) === 0 ? points : reader.count(1, points);
-    const summary = summaryOf(reader, { kind, count });
+    const summary = readColumnSummary(reader, { kind, count });
     entries.push({ fieldId, type, kind, count, summary, start: 0, length });
   }
   return entries;

@@ -8,7 +8,7 @@ import { testPoints } from "../../../../test/support/series-values.ts";
 import { isCronosError } from "../../../base/errors.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
 import { SeriesWriter } from "../columns/series-bytes.ts";
-import { ShapeTable } from "../lines/shape.ts";
+import { RowShapeTable } from "../lines/shape.ts";
 
 const far: fc.Arbitrary<TestPoint> = fc.record({
   seriesId: fc.integer({ min: 0, max: 0xffffffff }),
@@ -19,7 +19,7 @@ const far: fc.Arbitrary<TestPoint> = fc.record({
 
 function encode(points: readonly TestPoint[]): Buffer {
   const batch = seriesBatch(points, { policyId: 4_000_000_000, windowHours: 24 });
-  const shapes = new ShapeTable();
+  const shapes = new RowShapeTable();
   const ofRows = points.map((_point, row) => shapes.of(batch, row));
   return Buffer.from(encodeChunk(new SeriesWriter(), batch, ofRows));
 }

@@ -16,14 +16,14 @@
 import { fieldType, isFieldType } from "../columns/field-type.ts";
 import type { SeriesWriter } from "../columns/series-bytes.ts";
 import {
-  corruption,
+  corruptPointsError,
   NUMBER_BYTES_MAX,
-  putBig,
+  putBigInteger,
   putDouble,
   putInteger,
   SeriesReader,
 } from "../columns/series-bytes.ts";
-import type { Shape, ShapeOf } from "../lines/shape.ts";
+import type { RowShape, RowShapeFields } from "../lines/shape.ts";
 import { WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
@@ -41,7 +41,7 @@ const ROW_BYTES_MIN = 2;
 export function encodeChunk(
   writer: SeriesWriter,
   batch: WriteBatch,
-  shapes: readonly Shape[],
+  shapes: readonly RowShape[],
 ): Buffer {
   writer.at = 0;
   const numbers = writeHeader(writer, batch, shapes);
@@ -51,7 +51,7 @@ export function encodeChunk(
   let nano = 0;
   let shapeNumber = 0;
   for (let row = 0; row < rows; row++) {
-    const shape = shapes[row] as Shape;
+    const shape = shapes[row] as RowShape;
     writer.reserve(ROW_BYTES_MAX + shape.size * NUMBER_BYTES_MAX);
     const { bytes } = writer;
     const isSameTime = seconds[row] === second && nanos[row] === nano;
@@ -76,10 +76,10 @@ export function encodeChunk(
 function writeHeader(
   writer: SeriesWriter,
   batch: WriteBatch,
-  shapes: readonly Shape[],
-): ReadonlyMap<Shape, number> {
-  const numbers = new Map<Shape, number>();
-  let last: Shape | undefined;
+  shapes: readonly RowShape[],
+): ReadonlyMap<RowShape, number> {
+  const numbers = new Map<RowShape, number>();
+  let last: RowShape | undefined;
   for (const shape of shapes) {
     if (shape !== last && !numbers.has(shape)) numbers.set(shape, numbers.size);
     last = shape;
@@ -105,7 +105,7 @@ function writeHeader(
 function writeValues(
   writer: SeriesWriter,
   batch: WriteBatch,
-  row: { readonly shape: Shape; readonly start: number },
+  row: { readonly shape: RowShape; readonly start: number },
 ): void {
   const { types, size } = row.shape;
   const { values } = batch;
@@ -120,7 +120,7 @@ function writeValues(
       writer.reserve((size - i) * NUMBER_BYTES_MAX);
       ({ bytes, at } = writer);
     } else if (value === value) at = putInteger(bytes, at, value);
-    else at = putBig(bytes, at, batch.bigs.get(row.start + i) as bigint);
+    else at = putBigInteger(bytes, at, batch.bigs.get(row.start + i) as bigint);
   }
   writer.at = at;
 }
@@ -128,7 +128,7 @@ function writeValues(
 /** Decodes a chunk. Throws CORRUPTION if it is invalid. */
 export function decodeChunk(bytes: Uint8Array): WriteBatch {
   const reader = new SeriesReader(bytes);
-  if (reader.u8() !== FORMAT) throw corruption("the format of a chunk is not 1");
+  if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a chunk is not 1");
   const policyId = reader.count(0, U32_MAX);
   const windowHours = reader.count(1, WINDOW_HOURS_MAX);
   const rows = reader.count(0, reader.left / ROW_BYTES_MIN);
@@ -136,14 +136,14 @@ export function decodeChunk(bytes: Uint8Array): WriteBatch {
   const shapes = readShapes(reader);
   const batch = new DecodedBatch({ policyId, windowHours, rows, values });
   readRows(reader, batch, shapes);
-  if (reader.left > 0) throw corruption("a chunk has bytes after its last row");
+  if (reader.left > 0) throw corruptPointsError("a chunk has bytes after its last row");
   return batch;
 }
 
 /** Returns the id of the retention policy that a chunk's points belong to. */
 export function policyOfChunk(bytes: Uint8Array): number {
   const reader = new SeriesReader(bytes);
-  if (reader.u8() !== FORMAT) throw corruption("the format of a chunk is not 1");
+  if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a chunk is not 1");
   return reader.count(0, U32_MAX);
 }
 
@@ -183,7 +183,7 @@ class DecodedBatch implements WriteBatch {
   }
 }
 
-function readShapes(reader: SeriesReader): readonly ShapeOf[] {
+function readShapes(reader: SeriesReader): readonly RowShapeFields[] {
   return Array.from({ length: reader.count(0, reader.left) }, () => {
     const measurementId = reader.count(0, U32_MAX);
     const size = reader.count(0, reader.left / 2);
@@ -192,14 +192,18 @@ function readShapes(reader: SeriesReader): readonly ShapeOf[] {
     for (let i = 0; i < size; i++) {
       fieldIds[i] = reader.count(0, 0xffff);
       const type = reader.u8();
-      if (!isFieldType(type)) throw corruption("no such type");
+      if (!isFieldType(type)) throw corruptPointsError("no such type");
       types[i] = type;
     }
     return { measurementId, fieldIds, types };
   });
 }
 
-function readRows(reader: SeriesReader, batch: DecodedBatch, shapes: readonly ShapeOf[]): void {
+function readRows(
+  reader: SeriesReader,
+  batch: DecodedBatch,
+  shapes: readonly RowShapeFields[],
+): void {
   let series = 0;
   let second = 0;
   let nano = 0;
@@ -215,7 +219,7 @@ function readRows(reader: SeriesReader, batch: DecodedBatch, shapes: readonly Sh
     }
     const shape = shapes[shapeNumber];
     if (shape === undefined || at + shape.types.length > batch.values.length) {
-      throw corruption("a chunk has fewer values than its rows");
+      throw corruptPointsError("a chunk has fewer values than its rows");
     }
     batch.seriesIds[row] = series;
     batch.measurementIds[row] = shape.measurementId;
@@ -225,13 +229,13 @@ function readRows(reader: SeriesReader, batch: DecodedBatch, shapes: readonly Sh
     at += shape.types.length;
     batch.fieldStart[row + 1] = at;
   }
-  if (at !== batch.values.length) throw corruption("a chunk has more values than its rows");
+  if (at !== batch.values.length) throw corruptPointsError("a chunk has more values than its rows");
 }
 
 function readValues(
   reader: SeriesReader,
   batch: DecodedBatch,
-  row: { readonly shape: ShapeOf; readonly at: number },
+  row: { readonly shape: RowShapeFields; readonly at: number },
 ): void {
   const { types, fieldIds } = row.shape;
   batch.fieldIds.set(fieldIds, row.at);

@@ -40,7 +40,7 @@ async function opened() {
   return { shard, storage, model, check, close };
 }
 
-test("Deleter deletes a range of time in several operations and frees its bytes", async () => {
+test("PointDeleter deletes a range of time in several operations and frees its bytes", async () => {
   const { storage, model, check, close } = await opened();
   const before = storage.windows(1)[0]?.stats.bytes ?? 0;
   const range = { from: 100n * SECOND, to: 30_000n * SECOND };
@@ -53,7 +53,7 @@ test("Deleter deletes a range of time in several operations and frees its bytes"
   await close();
 });
 
-test("Deleter evaluates a condition on the values that readers see", async () => {
+test("PointDeleter evaluates a condition on the values that readers see", async () => {
   const { storage, model, check, close } = await opened();
   const matches = (batch: PointBatch): Uint8Array => {
     const column = batch.column(0);
@@ -66,7 +66,7 @@ test("Deleter evaluates a condition on the values that readers see", async () =>
   await close();
 });
 
-test("Deleter leaves points that are written after it began", async () => {
+test("PointDeleter leaves points that are written after it began", async () => {
   const { shard, storage, check, model, close } = await opened();
   const deleted = storage.deletePoints({ policyId: 1, seriesIds: [1], ...all });
   model.delete(all);

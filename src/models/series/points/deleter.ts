@@ -9,15 +9,15 @@
  * A crash can leave a delete partly done. Running the same delete again completes it.
  */
 import type { Transaction } from "../../../shard/transaction.ts";
-import { BlockEdit, readOverlapping } from "./block-rows.ts";
+import { BlockEdit, readOverlappingBlocks } from "./block-rows.ts";
 import type { StoredBlock } from "./block-rows.ts";
 import { lowerBound, upperBound } from "./bounds.ts";
 import { FilteredSource } from "./filtered-source.ts";
 import { MergedSource } from "./merged-source.ts";
 import type { PointSource } from "./point-source.ts";
-import { allSpans } from "../catalog/rows.ts";
-import type { WindowPlace } from "../catalog/rows.ts";
-import { batchesOf, clustersOf } from "./scan.ts";
+import { allSpanClasses } from "../catalog/rows.ts";
+import type { WindowId } from "../catalog/rows.ts";
+import { scanSources, groupOverlappingSources } from "./scan.ts";
 import type { PointBatch } from "../columns/series-scan.ts";
 
 /** The maximum numbers of points and of series that one operation processes. */
@@ -34,7 +34,7 @@ export interface DeleteCondition {
 
 /** The part of a delete that applies to one window. */
 export interface WindowDelete {
-  readonly window: WindowPlace;
+  readonly window: WindowId;
   /** The affected series, in ascending order. */
   readonly seriesIds: Uint32Array;
   /** The inclusive range of time offsets to delete. */
@@ -50,7 +50,7 @@ export interface WindowDelete {
 }
 
 /** Runs a delete in one window, step by step. */
-export class Deleter {
+export class PointDeleter {
   readonly #delete: WindowDelete;
   #series = 0;
   #from: number;
@@ -102,16 +102,16 @@ export class Deleter {
     from: number,
   ): { readonly removed: number; readonly next: number | undefined } {
     const { window, to, head } = this.#delete;
-    const range = { from, to, spans: allSpans, head };
-    const blocks = readOverlapping(at.tx, { ...window, seriesId }, range);
+    const range = { from, to, spans: allSpanClasses, head };
+    const blocks = readOverlappingBlocks(at.tx, { ...window, seriesId }, range);
     const bySource = new Map<PointSource, StoredBlock>();
     for (const block of blocks) bySource.set(block.source, block);
     let removed = 0;
-    for (const cluster of clustersOf([...bySource.keys()])) {
+    for (const cluster of groupOverlappingSources([...bySource.keys()])) {
       const first = (cluster[0] as PointSource).firstOffset;
       if (first > to || cluster.every(({ lastOffset }) => lastOffset < from)) continue;
       if (at.budget.points <= 0 || at.edit.isFull) return { removed, next: Math.max(first, from) };
-      const rest = this.#restOf(cluster, seriesId);
+      const rest = this.#survivorsOf(cluster, seriesId);
       if (rest === undefined) continue;
       for (const source of cluster) {
         at.budget.points -= source.count;
@@ -127,7 +127,7 @@ export class Deleter {
   }
 
   /** Returns the surviving points of overlapping sources, or undefined if nothing is deleted. */
-  #restOf(
+  #survivorsOf(
     cluster: readonly PointSource[],
     seriesId: number,
   ): { readonly removed: number; readonly sources: readonly PointSource[] } | undefined {
@@ -152,7 +152,7 @@ export class Deleter {
     if (where === undefined) return flags.fill(1, at, upperBound(offsets, to));
     const { startHour } = window;
     const part = { startHour, from, to, descending: false, fieldIds: where.fieldIds };
-    for (const batch of batchesOf([source], part)) {
+    for (const batch of scanSources([source], part)) {
       const matches = where.matches(batch, seriesId);
       for (let i = 0; i < batch.count; i++) flags[at++] = matches[i] === 1 ? 1 : 0;
     }

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
-import { Drops } from "./drop.ts";
+import { DropMarkers } from "./drop.ts";
 import { Head } from "./head.ts";
 import type { HeadWindow } from "./head.ts";
 
@@ -16,7 +16,7 @@ function headOf(sequence: number): { readonly head: Head; readonly window: HeadW
 
 test("a drop applies only to heads up to its own, also after reloading", async () => {
   const { shard } = await openTestShard();
-  const drops = new Drops();
+  const drops = new DropMarkers();
   const what = { head: 5, policyIds: [1, 2] };
   shard.run((tx) => {
     drops.put(tx, { ...what, startHour: 0, seriesIds: undefined });
@@ -26,7 +26,7 @@ test("a drop applies only to heads up to its own, also after reloading", async (
   const early = headOf(5);
   assert.ok(!drops.durableWindow(early.head, early.window));
   await shard.tipDurable();
-  const again = new Drops();
+  const again = new DropMarkers();
   again.load(shard.tip);
   for (const each of [drops, again]) {
     assert.ok(each.durableWindow(early.head, early.window));

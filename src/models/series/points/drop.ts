@@ -11,11 +11,11 @@
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import type { Head, HeadWindow } from "./head.ts";
-import { dropKey, dropPrefix, rangeOf } from "../catalog/rows.ts";
+import { dropKey, dropPrefix, prefixKeyRange } from "../catalog/rows.ts";
 import { readKeyU48 } from "../../../base/key.ts";
-import type { Dropped } from "./sealer.ts";
-import { hasId, noSeries } from "../index/series-ids.ts";
-import { corruption, SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
+import type { DroppedPointsFilter } from "./sealer.ts";
+import { hasId, emptySeriesIds } from "../index/series-ids.ts";
+import { corruptPointsError, SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
 
 const FORMAT = 1;
 const POLICIES = 0;
@@ -32,32 +32,32 @@ export interface DroppedPoints {
   readonly seriesIds?: Uint32Array | undefined;
 }
 
-export interface Drop extends DroppedPoints {
+export interface DropMarker extends DroppedPoints {
   readonly number: number;
   /** The sequence number of the last head that the drop applies to. */
   readonly head: number;
 }
 
-interface KnownDrop extends Drop {
+interface KnownDrop extends DropMarker {
   isDurable: boolean;
 }
 
 /** The drop markers whose points have not all been removed yet. */
-export class Drops implements Dropped {
+export class DropMarkers implements DroppedPointsFilter {
   readonly #all = new Map<number, KnownDrop>();
   #next = 1;
 
   load(view: ReadView): void {
     this.#all.clear();
     this.#next = 1;
-    const { start, end } = rangeOf(dropPrefix);
+    const { start, end } = prefixKeyRange(dropPrefix);
     for (const [key, bytes] of view.range(start, end)) {
       this.#add(decodeDrop(readKeyU48(key, 2), bytes)).isDurable = true;
     }
   }
 
   /** Stores a drop marker, which applies to heads up to `what.head`. */
-  put(tx: Transaction, what: Omit<Drop, "number">): void {
+  put(tx: Transaction, what: Omit<DropMarker, "number">): void {
     const drop = { ...what, number: this.#next++ };
     tx.put(dropKey(drop.number), encodeDrop(drop));
     tx.onApplied(() => this.#add(drop));
@@ -73,26 +73,26 @@ export class Drops implements Dropped {
   }
 
   /** Returns the markers that apply to no head after `head`. */
-  upTo(head: number): readonly Drop[] {
+  upTo(head: number): readonly DropMarker[] {
     return [...this.#all.values()].filter((drop) => drop.head <= head);
   }
 
-  remove(tx: Transaction, drop: Drop): void {
+  remove(tx: Transaction, drop: DropMarker): void {
     tx.delete(dropKey(drop.number));
     tx.onApplied(() => this.#all.delete(drop.number));
   }
 
   window(head: Head, window: HeadWindow): boolean {
-    return this.#some(head, (drop) => isOfWindow(drop, window));
+    return this.#some(head, (drop) => coversWindow(drop, window));
   }
 
   /** Returns whether a durable marker covers the head's window. */
   durableWindow(head: Head, window: HeadWindow): boolean {
-    return this.#some(head, (drop) => drop.isDurable && isOfWindow(drop, window));
+    return this.#some(head, (drop) => drop.isDurable && coversWindow(drop, window));
   }
 
   series(head: Head, seriesId: number): boolean {
-    return this.#some(head, (drop) => hasId(drop.seriesIds ?? noSeries, seriesId));
+    return this.#some(head, (drop) => hasId(drop.seriesIds ?? emptySeriesIds, seriesId));
   }
 
   #some(head: Head, test: (drop: KnownDrop) => boolean): boolean {
@@ -102,7 +102,7 @@ export class Drops implements Dropped {
     return false;
   }
 
-  #add(drop: Drop): KnownDrop {
+  #add(drop: DropMarker): KnownDrop {
     const known = { ...drop, isDurable: false };
     this.#all.set(drop.number, known);
     this.#next = Math.max(this.#next, drop.number + 1);
@@ -110,12 +110,12 @@ export class Drops implements Dropped {
   }
 }
 
-function isOfWindow(drop: Drop, window: HeadWindow): boolean {
+function coversWindow(drop: DropMarker, window: HeadWindow): boolean {
   if (drop.seriesIds !== undefined || !drop.policyIds.includes(window.policyId)) return false;
   return drop.startHour === undefined || drop.startHour === window.startHour;
 }
 
-export function encodeDrop(drop: Omit<Drop, "number">): Uint8Array {
+export function encodeDrop(drop: Omit<DropMarker, "number">): Uint8Array {
   const writer = new SeriesWriter();
   writer.u8(FORMAT);
   writer.integer(drop.head);
@@ -137,9 +137,9 @@ export function encodeDrop(drop: Omit<Drop, "number">): Uint8Array {
   return writer.written();
 }
 
-export function decodeDrop(number: number, bytes: Uint8Array): Drop {
+export function decodeDrop(number: number, bytes: Uint8Array): DropMarker {
   const reader = new SeriesReader(bytes);
-  if (reader.u8() !== FORMAT) throw corruption("the format of a drop is not 1");
+  if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a drop is not 1");
   const head = reader.count(0, U32_MAX);
   const policies = reader.count(0, reader.left);
   const policyIds = Array.from({ length: policies }, () => reader.count(0, U32_MAX));
@@ -147,7 +147,7 @@ export function decodeDrop(number: number, bytes: Uint8Array): Drop {
   const common = { number, head, policyIds, startHour: undefined, seriesIds: undefined };
   if (kind === POLICIES) return common;
   if (kind === WINDOW) return { ...common, startHour: reader.count(-HOUR_MAX, HOUR_MAX) };
-  if (kind !== SERIES) throw corruption(`unknown kind ${kind} of drop`);
+  if (kind !== SERIES) throw corruptPointsError(`unknown kind ${kind} of drop`);
   const seriesIds = new Uint32Array(reader.count(0, reader.left));
   let before = 0;
   for (let i = 0; i < seriesIds.length; i++) {

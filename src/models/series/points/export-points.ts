@@ -1,5 +1,5 @@
 /** Reads stored points as write batches, so that they can be copied to another shard. */
-import { HOUR_S, TIME_MAX, TIME_MIN, timeAt } from "../catalog/series-time.ts";
+import { HOUR_S, TIME_MAX, TIME_MIN, timeAtOffset } from "../catalog/series-time.ts";
 import type { PointBatch, SeriesView } from "../columns/series-scan.ts";
 import { BatchBuilder } from "../lines/batch-builder.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
@@ -20,14 +20,14 @@ export interface ExportRequest {
   readonly from: bigint;
 }
 
-export interface ExportedPiece {
+export interface ExportedBatch {
   readonly batch: WriteBatch;
   /** The number of series that were read completely, and the time at which the next one resumes. */
   readonly done: number;
   readonly from: bigint;
 }
 
-export function exportPoints(view: SeriesView, request: ExportRequest): ExportedPiece {
+export function exportPoints(view: SeriesView, request: ExportRequest): ExportedBatch {
   const { policy, measurementId, seriesIds } = request;
   const fieldIds = Array.from({ length: request.fields }, (_, id) => id);
   const batch = new BatchBuilder();
@@ -45,7 +45,7 @@ export function exportPoints(view: SeriesView, request: ExportRequest): Exported
         batch.endRow({ measurementId, seriesId, seconds, nanos });
         const bytes = batch.fields * VALUE_BYTES + textBytes;
         if (batch.rows < PIECE_ROWS && bytes < PIECE_BYTES) continue;
-        return { batch, done, from: timeAt(points.startHour, offset) + 1n };
+        return { batch, done, from: timeAtOffset(points.startHour, offset) + 1n };
       }
     }
   }

@@ -5,7 +5,7 @@ import type { FieldType } from "../columns/field-type.ts";
 import type { Head, HeadRange, HeadWindow } from "./head.ts";
 import type { PointSource } from "./point-source.ts";
 import { MutableColumn } from "../columns/mutable-column.ts";
-import type { Shape } from "../lines/shape.ts";
+import type { RowShape } from "../lines/shape.ts";
 import { sortByTime } from "./sort-by-time.ts";
 
 export class HeadSource implements PointSource {
@@ -16,7 +16,7 @@ export class HeadSource implements PointSource {
   readonly #rows: Int32Array;
   readonly #offsets: Float64Array;
   /** The shape that all rows share, or undefined if their shapes differ. */
-  readonly #shape: Shape | undefined;
+  readonly #shape: RowShape | undefined;
   #firstValues: Uint32Array | undefined;
 
   private constructor(head: Head, rows: Int32Array) {
@@ -59,7 +59,7 @@ export class HeadSource implements PointSource {
   fieldIds(): readonly number[] {
     if (this.#shape !== undefined) return this.#shape.sortedIds;
     const ids = new Set<number>();
-    let last: Shape | undefined;
+    let last: RowShape | undefined;
     for (const row of this.#rows) {
       const shape = this.#head.shapeOf(row);
       if (shape !== last) for (const id of shape.fieldIds) ids.add(id);
@@ -80,7 +80,7 @@ export class HeadSource implements PointSource {
     const type = this.#typeOf(fieldId);
     if (type === undefined) return undefined;
     const column = new MutableColumn(type, this.count);
-    let last: Shape | undefined;
+    let last: RowShape | undefined;
     let place = -1;
     for (let i = 0; i < this.count; i++) {
       const row = this.#rows[i] as number;
@@ -113,7 +113,7 @@ export class HeadSource implements PointSource {
   #typeOf(fieldId: number): FieldType | undefined {
     let newest = -1;
     let type: FieldType | undefined;
-    let last: Shape | undefined;
+    let last: RowShape | undefined;
     let place = -1;
     for (const row of this.#rows) {
       const shape = this.#head.shapeOf(row);

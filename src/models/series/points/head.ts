@@ -19,10 +19,10 @@
  */
 import { assert, must } from "../../../base/assert.ts";
 import { fieldType } from "../columns/field-type.ts";
-import { offsetIn, windowStart } from "../catalog/series-time.ts";
+import { windowOffsetOfSeconds, windowStart } from "../catalog/series-time.ts";
 import { NO_ROW, SeriesTable } from "../index/series-table.ts";
-import type { Shape } from "../lines/shape.ts";
-import { ShapeTable } from "../lines/shape.ts";
+import type { RowShape } from "../lines/shape.ts";
+import { RowShapeTable } from "../lines/shape.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
 const ROW_BITS = 13;
@@ -77,7 +77,7 @@ export class Head {
    * A number that increases with each head. For points with equal times, the higher number wins.
    */
   readonly sequence: number;
-  readonly #shapes = new ShapeTable();
+  readonly #shapes = new RowShapeTable();
   readonly #rows: RowSegment[] = [];
   readonly #values: Float64Array[] = [];
   readonly #texts: string[] = [];
@@ -114,9 +114,9 @@ export class Head {
   }
 
   /** Adds the rows of a batch and returns their shapes. */
-  append(batch: WriteBatch): readonly Shape[] {
+  append(batch: WriteBatch): readonly RowShape[] {
     const { rows, seconds, nanos, seriesIds, windowHours } = batch;
-    const shapes: Shape[] = [];
+    const shapes: RowShape[] = [];
     let window: MutableWindow | undefined;
     let startHour = Number.NaN;
     for (let row = 0; row < rows; row++) {
@@ -131,7 +131,7 @@ export class Head {
       const number = this.#rowCount++;
       const segment = this.#segmentFor(number);
       const at = number & ROW_MASK;
-      const offset = offsetIn(start, second, nanos[row] as number);
+      const offset = windowOffsetOfSeconds(start, second, nanos[row] as number);
       segment.offsets[at] = offset;
       const late = window.latest - offset;
       if (late < 0) window.latest = offset;
@@ -178,7 +178,7 @@ export class Head {
   }
 
   /** Returns the shape that the rows share, or undefined if their shapes differ. */
-  commonShapeOf(rows: Int32Array): Shape | undefined {
+  commonShapeOf(rows: Int32Array): RowShape | undefined {
     let common = -1;
     for (let i = 0; i < rows.length; i++) {
       const row = rows[i] as number;
@@ -212,9 +212,9 @@ export class Head {
     return values;
   }
 
-  shapeOf(row: number): Shape {
+  shapeOf(row: number): RowShape {
     const { shapes } = this.#rows[row >>> ROW_BITS] as RowSegment;
-    return this.#shapes.all[shapes[row & ROW_MASK] as number] as Shape;
+    return this.#shapes.all[shapes[row & ROW_MASK] as number] as RowShape;
   }
 
   /** Returns the index of a row's value at position `place`, for value(), text() and big(). */
@@ -243,7 +243,7 @@ export class Head {
     const past = from - window.lateness;
     // Walk the chain only once: the rows of a series are far apart, so each step is a cache miss.
     const rows: number[] = [];
-    for (let row = newest; row !== NO_ROW; row = this.#before(row)) {
+    for (let row = newest; row !== NO_ROW; row = this.#previousRow(row)) {
       const offset = this.offsetOf(row);
       if (offset < past) break;
       if (offset >= from && offset <= to) rows.push(row);
@@ -255,7 +255,7 @@ export class Head {
   /** Returns the series' row if it has exactly one before row `end`, and NO_ROW otherwise. */
   onlyRowOf(window: HeadWindow, seriesId: number, end: number): number {
     const row = this.#newestBefore(window.series.get(seriesId), end);
-    return row !== NO_ROW && this.#before(row) === NO_ROW ? row : NO_ROW;
+    return row !== NO_ROW && this.#previousRow(row) === NO_ROW ? row : NO_ROW;
   }
 
   /**
@@ -268,11 +268,11 @@ export class Head {
 
   #newestBefore(newest: number, end: number): number {
     let row = newest;
-    while (row >= end) row = this.#before(row);
+    while (row >= end) row = this.#previousRow(row);
     return row;
   }
 
-  #before(row: number): number {
+  #previousRow(row: number): number {
     return (this.#rows[row >>> ROW_BITS] as RowSegment).before[row & ROW_MASK] as number;
   }
 
@@ -295,7 +295,7 @@ export class Head {
   }
 
   /** Stores a row's values, all in the same segment, and returns the index of the first. */
-  #addValues(batch: WriteBatch, row: number, shape: Shape): number {
+  #addValues(batch: WriteBatch, row: number, shape: RowShape): number {
     const { size } = shape;
     const start = batch.fieldStart[row] as number;
     let first = this.#valueCount;
@@ -309,15 +309,15 @@ export class Head {
     const at = first & VALUE_MASK;
     const { values } = batch;
     for (let i = 0; i < size; i++) segment[at + i] = values[start + i] as number;
-    if (!shape.isPlain) this.#addApart(batch, start, { shape, segment, first });
+    if (!shape.isPlain) this.#addOutOfLine(batch, start, { shape, segment, first });
     return first;
   }
 
   /** Stores a row's strings and unsafe integers out of line. */
-  #addApart(
+  #addOutOfLine(
     batch: WriteBatch,
     start: number,
-    row: { readonly shape: Shape; readonly segment: Float64Array; readonly first: number },
+    row: { readonly shape: RowShape; readonly segment: Float64Array; readonly first: number },
   ): void {
     const { shape, segment, first } = row;
     const at = first & VALUE_MASK;

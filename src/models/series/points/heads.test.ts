@@ -2,16 +2,16 @@ import assert from "node:assert/strict";
 import { test } from "node:test";
 import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import { hasCode, openTestShard } from "../../../../test/support/test-shard.ts";
-import { Drops } from "./drop.ts";
-import { Heads } from "./heads.ts";
+import { DropMarkers } from "./drop.ts";
+import { HeadList } from "./heads.ts";
 
 const batch = seriesBatch([{ seriesId: 1, time: 0n, fields: { 1: 1 } }]);
 
-test("Heads freezes a head that is large and refuses writes when too many wait", async () => {
+test("HeadList freezes a head that is large and refuses writes when too many wait", async () => {
   const { shard } = await openTestShard();
   let frozen = 0;
-  const heads = new Heads(shard, { bytesMax: 1, onFrozen: () => frozen++ });
-  heads.load(shard.tip, new Drops());
+  const heads = new HeadList(shard, { bytesMax: 1, onFrozen: () => frozen++ });
+  heads.load(shard.tip, new DropMarkers());
   const write = () => shard.run((tx) => heads.write(tx, batch));
   for (let i = 0; i < 5; i++) write();
   assert.equal(frozen, 4);
@@ -24,16 +24,16 @@ test("Heads freezes a head that is large and refuses writes when too many wait",
   await shard.close();
 });
 
-test("Heads reloads the written points from chunks, and continues in the newest head", async () => {
+test("HeadList reloads the written points from chunks, and continues in the newest head", async () => {
   const { shard } = await openTestShard();
-  const heads = new Heads(shard, { bytesMax: 1e9, onFrozen: () => {} });
-  heads.load(shard.tip, new Drops());
+  const heads = new HeadList(shard, { bytesMax: 1e9, onFrozen: () => {} });
+  heads.load(shard.tip, new DropMarkers());
   shard.run((tx) => heads.write(tx, batch));
   heads.freeze();
   shard.run((tx) => heads.write(tx, batch));
   shard.run((tx) => heads.write(tx, batch));
-  const again = new Heads(shard, { bytesMax: 1e9, onFrozen: () => {} });
-  again.load(shard.tip, new Drops());
+  const again = new HeadList(shard, { bytesMax: 1e9, onFrozen: () => {} });
+  again.load(shard.tip, new DropMarkers());
   assert.deepEqual(
     again.all.map(({ sequence, durableRows }) => [sequence, durableRows]),
     [

@@ -9,23 +9,23 @@ import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
-import type { Drops } from "./drop.ts";
+import type { DropMarkers } from "./drop.ts";
 import { Head } from "./head.ts";
-import { chunkKey, chunkPrefix, rangeOf, readChunkKey, sealKey } from "../catalog/rows.ts";
-import { readSealed } from "./sealer.ts";
+import { chunkKey, chunkPrefix, prefixKeyRange, readChunkKey, sealKey } from "../catalog/rows.ts";
+import { readSealWatermark } from "./sealer.ts";
 import { SeriesWriter } from "../columns/series-bytes.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
-/** Writers wait when FROZEN_ROOM heads are frozen, and are rejected above FROZEN_MAX. */
-const FROZEN_ROOM = 2;
+/** Writers wait when FROZEN_BACKPRESSURE heads are frozen, and are rejected above FROZEN_MAX. */
+const FROZEN_BACKPRESSURE = 2;
 const FROZEN_MAX = 4;
 
-export interface HeadsOptions {
+export interface HeadListOptions {
   readonly bytesMax: number;
   readonly onFrozen: () => void;
 }
 
-export class Heads {
+export class HeadList {
   readonly #bytesMax: number;
   readonly #onFrozen: () => void;
   readonly #writer = new SeriesWriter();
@@ -40,7 +40,7 @@ export class Heads {
   #place = 0;
 
   /** A head is frozen when it reaches `bytesMax`, and `onFrozen` is then called. */
-  constructor(shard: Pick<Shard, "nextIndex">, { bytesMax, onFrozen }: HeadsOptions) {
+  constructor(shard: Pick<Shard, "nextIndex">, { bytesMax, onFrozen }: HeadListOptions) {
     this.#shard = shard;
     this.#bytesMax = bytesMax;
     this.#onFrozen = onFrozen;
@@ -65,7 +65,7 @@ export class Heads {
    * Applies backpressure: returns a promise to await if too many heads are waiting to be sealed.
    */
   room(): Promise<void> | undefined {
-    if (this.#all.length - 1 < FROZEN_ROOM) return undefined;
+    if (this.#all.length - 1 < FROZEN_BACKPRESSURE) return undefined;
     return new Promise((resolve) => this.#waiting.push(resolve));
   }
 
@@ -75,9 +75,9 @@ export class Heads {
   }
 
   /** Rebuilds the heads from chunk rows. `drops` must have been loaded from the same view. */
-  load(view: ReadView, drops: Drops): void {
+  load(view: ReadView, drops: DropMarkers): void {
     const heads: Head[] = [];
-    const { start, end } = rangeOf(chunkPrefix);
+    const { start, end } = prefixKeyRange(chunkPrefix);
     for (const [key, bytes] of view.range(start, end)) {
       const { head: sequence } = readChunkKey(key);
       let head = heads.at(-1);
@@ -90,7 +90,7 @@ export class Heads {
     const isFrozen = view.get(sealKey(newest)) !== undefined || drops.lastHead >= newest;
     if (newest === 0 || isFrozen) {
       const next = Math.max(newest, drops.lastHead) + 1;
-      heads.push(new Head(Math.max(next, readSealed(view).nextHead)));
+      heads.push(new Head(Math.max(next, readSealWatermark(view).nextHead)));
     }
     this.#all = heads;
     this.endWaiting();

@@ -40,7 +40,7 @@ function series(seriesId: number, count: number, time: (i: number) => number): T
   });
 }
 
-test("Merger combines small blocks into large ones, and leaves large blocks alone", async () => {
+test("BlockMerger combines small blocks into large ones, and leaves large blocks alone", async () => {
   const { storage, write, check, close } = await opened();
   for (let part = 0; part < 7; part++) {
     await write([1, 2].flatMap((id) => series(id, 300, (i) => part * 300 + i)));
@@ -60,7 +60,7 @@ test("Merger combines small blocks into large ones, and leaves large blocks alon
   await close();
 });
 
-test("Merger runs automatically when many heads were sealed into a window", async () => {
+test("BlockMerger runs automatically when many heads were sealed into a window", async () => {
   const { storage, write, check, close } = await opened();
   for (let part = 0; part < 8; part++) await write(series(1, 10, (i) => part * 10 + i));
   assert.equal(storage.windows(1)[0]?.stats.blocks, 1);
@@ -68,7 +68,7 @@ test("Merger runs automatically when many heads were sealed into a window", asyn
   await close();
 });
 
-test("Merger handles many series with few points", async () => {
+test("BlockMerger handles many series with few points", async () => {
   const { storage, write, check, close } = await opened();
   const ids = Array.from({ length: 3000 }, (_, i) => i + 1);
   await write(ids.flatMap((id) => series(id, 1, () => id)));
@@ -84,7 +84,7 @@ test("Merger handles many series with few points", async () => {
   await close();
 });
 
-test("Merger merges large overlaps in parts, and keeps the newest values", async () => {
+test("BlockMerger merges large overlaps in parts, and keeps the newest values", async () => {
   const { storage, write, check, close } = await opened();
   await write(series(1, 30_000, (i) => i));
   await write(series(1, 100, (i) => i * 300));
@@ -98,7 +98,7 @@ test("Merger merges large overlaps in parts, and keeps the newest values", async
   await close();
 });
 
-test("Merger and deletes rewrite more long strings than fit in one transaction", async () => {
+test("BlockMerger and deletes rewrite more long strings than fit in one transaction", async () => {
   const { storage, write, check, close } = await opened();
   const ids = Array.from({ length: 40 }, (_, i) => i + 1);
   for (const part of [0, 1]) {
@@ -112,7 +112,7 @@ test("Merger and deletes rewrite more long strings than fit in one transaction",
   await close();
 });
 
-test("Merger skips overlapping blocks that are too large to merge", async () => {
+test("BlockMerger skips overlapping blocks that are too large to merge", async () => {
   const { storage, write, check, close } = await opened();
   for (let part = 0; part < 4; part++) {
     const points = series(1, 15, (i) => i * 4 + part);

@@ -15,9 +15,9 @@ import type { StoredBlock } from "./block-rows.ts";
 import { lowerBound } from "./bounds.ts";
 import { joinSources } from "./concatenated-source.ts";
 import type { PointSource } from "./point-source.ts";
-import { allSpans, blocksOfWindow, readBlockKey } from "../catalog/rows.ts";
-import type { Window } from "./window-stats.ts";
-import { noStats, readStats, writeStats } from "./window-stats.ts";
+import { allSpanClasses, windowBlocksRange, readBlockKey } from "../catalog/rows.ts";
+import type { StoredWindow } from "./window-stats.ts";
+import { emptyWindowStats, readWindowStats, writeWindowStats } from "./window-stats.ts";
 
 /** The maximum numbers of points and of series that one operation processes. */
 const POINTS_PER_OPERATION = 8192;
@@ -41,12 +41,12 @@ const ROWS_PER_OPERATION = 2048;
 const ROWS_OF_SERIES = 256;
 
 /** Merges the blocks of one window, step by step. */
-export class Merger {
-  readonly #window: Window;
+export class BlockMerger {
+  readonly #window: StoredWindow;
   #series: number | undefined = 0;
 
   /** `window` must carry the window's current stored statistics. */
-  constructor(window: Window) {
+  constructor(window: StoredWindow) {
     this.#window = window;
   }
 
@@ -85,7 +85,7 @@ export class Merger {
 
   /** Works like #mergeFrom(), but scans the rows, which is far faster for many small series. */
   #mergeSmall(tx: Transaction, edit: BlockEdit, from: number): number | undefined {
-    const { start, end } = blocksOfWindow(this.#window, from);
+    const { start, end } = windowBlocksRange(this.#window, from);
     let rows: Row[] = [];
     let seriesId = from;
     let read = 0;
@@ -105,7 +105,7 @@ export class Merger {
   }
 
   #nextSeries(tx: Transaction, from: number): number | undefined {
-    const { start, end } = blocksOfWindow(this.#window, from);
+    const { start, end } = windowBlocksRange(this.#window, from);
     for (const [key] of tx.range(start, end, { limit: 1 })) return readBlockKey(key).seriesId;
     return undefined;
   }
@@ -117,10 +117,10 @@ export class Merger {
   ): { readonly points: number; readonly hasMore: boolean } {
     const { dirtyFrom: from, dirtyTo: to } = this.#window.stats;
     // Blocks that this merge has already written may be in any span class.
-    const range = { from, to, spans: allSpans };
+    const range = { from, to, spans: allSpanClasses };
     const blocks = readBlocks(tx, { ...this.#window, seriesId }, range);
     let points = 0;
-    for (const group of groupsOf(blocks)) {
+    for (const group of groupBlocksToMerge(blocks)) {
       const isPart = rewrite(edit, seriesId, group);
       points += group.reduce((sum, { source }) => sum + source.count, 0);
       if (isPart || points >= POINTS_PER_OPERATION || edit.isFull) return { points, hasMore: true };
@@ -132,15 +132,15 @@ export class Merger {
    * Updates the statistics. Blocks that were sealed during this merge are left for the next one.
    */
   #finish(tx: Transaction): void {
-    const stats = readStats(tx, this.#window);
+    const stats = readWindowStats(tx, this.#window);
     const seals = Math.max(0, stats.seals - this.#window.stats.seals);
     const isClean = seals === 0;
     const { dirtyFrom, dirtyTo } = stats;
-    writeStats(tx, this.#window, {
+    writeWindowStats(tx, this.#window, {
       ...stats,
       seals,
-      dirtyFrom: isClean ? noStats.dirtyFrom : dirtyFrom,
-      dirtyTo: isClean ? noStats.dirtyTo : dirtyTo,
+      dirtyFrom: isClean ? emptyWindowStats.dirtyFrom : dirtyFrom,
+      dirtyTo: isClean ? emptyWindowStats.dirtyTo : dirtyTo,
     });
   }
 }
@@ -148,12 +148,12 @@ export class Merger {
 /** Merges the blocks of a series. Returns true if the series must be read again to finish it. */
 function mergeRows(edit: BlockEdit, seriesId: number, rows: readonly Row[]): boolean {
   if (rows.length < 2) return false;
-  const groups = groupsOf(rows.map(([key, bytes]) => storedBlock(key, bytes)));
+  const groups = groupBlocksToMerge(rows.map(([key, bytes]) => storedBlock(key, bytes)));
   return groups.some((group) => rewrite(edit, seriesId, group) || edit.isFull);
 }
 
 /** Returns the groups of blocks that should be merged, in time order. */
-export function groupsOf(blocks: readonly StoredBlock[]): StoredBlock[][] {
+export function groupBlocksToMerge(blocks: readonly StoredBlock[]): StoredBlock[][] {
   const groups: StoredBlock[][] = [];
   let group: StoredBlock[] = [];
   let bytes = 0;

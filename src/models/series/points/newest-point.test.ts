@@ -4,11 +4,11 @@ import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
-import { BlockEdit, columnsOf, readBlocks } from "./block-rows.ts";
+import { BlockEdit, sourceColumns, readBlocks } from "./block-rows.ts";
 import { Head } from "./head.ts";
 import { HeadSource } from "./head-source.ts";
-import { NEWEST_POINTS_MIN, readNewest } from "./newest-point.ts";
-import { allSpans } from "../catalog/rows.ts";
+import { NEWEST_POINTS_MIN, readNewestPoint } from "./newest-point.ts";
+import { allSpanClasses } from "../catalog/rows.ts";
 
 const at = { policyId: 1, startHour: 0, seriesId: 4 };
 const second = 1_000_000_000n;
@@ -33,14 +33,14 @@ function seal(
   assert.ok(source !== undefined);
   shard.run((tx) => {
     const edit = new BlockEdit(tx, at);
-    edit.seal(4, { source, columns: columnsOf(source) }, 0);
+    edit.seal(4, { source, columns: sourceColumns(source) }, 0);
     edit.finishSeal(true);
   });
 }
 
 /** Returns the second and the fields of the newest point. */
 function newest({ shard }: TestShard): unknown {
-  const source = readNewest(shard.tip, at, 4);
+  const source = readNewestPoint(shard.tip, at, 4);
   if (source === undefined) return undefined;
   assert.equal(source.count, 1);
   const fields = source.fieldIds().map((id) => [id, source.column(id)?.values[0]]);
@@ -72,7 +72,7 @@ test("the newest point is found in the blocks after its row was deleted", async 
   assert.equal(newest(parts), undefined);
   seal(parts, 2, { from: 10, count: 10, field: 0 });
   assert.deepEqual(newest(parts), [29, { 0: 1 }]);
-  const range = { from: 0, to: Number.POSITIVE_INFINITY, spans: allSpans };
+  const range = { from: 0, to: Number.POSITIVE_INFINITY, spans: allSpanClasses };
   assert.equal(readBlocks(parts.shard.tip, at, range).length, 2, "blocks are apart from it");
   await parts.shard.close();
 });

@@ -18,7 +18,7 @@ import { BlockSource, encodeBlock } from "./block.ts";
 import type { Column } from "../columns/column.ts";
 import type { PointSource } from "./point-source.ts";
 import { blockWindowPrefix } from "../catalog/rows.ts";
-import type { WindowPlace } from "../catalog/rows.ts";
+import type { WindowId } from "../catalog/rows.ts";
 import { SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
 import { OFFSET_END } from "../catalog/series-time.ts";
 
@@ -32,9 +32,9 @@ const U32_MAX = 0xffffffff;
 const row = new SeriesWriter();
 
 /** Returns the newest point in the series' blocks, or undefined if it is not recorded. */
-export function readNewest(
+export function readNewestPoint(
   view: ReadView,
-  at: WindowPlace,
+  at: WindowId,
   seriesId: number,
 ): PointSource | undefined {
   const bytes = view.get(newestKey(at, seriesId));
@@ -46,15 +46,15 @@ export function readNewest(
 }
 
 /** Returns whether the series has a newest-point row in the window. */
-export function hasNewest(view: ReadView, at: WindowPlace, seriesId: number): boolean {
+export function hasNewestPoint(view: ReadView, at: WindowId, seriesId: number): boolean {
   return view.get(newestKey(at, seriesId)) !== undefined;
 }
 
 /** Stores the last point of a source, which must have no duplicate times, as the newest point. */
-export function putNewest(
+export function putNewestPoint(
   tx: Transaction,
-  at: WindowPlace & { readonly seriesId: number },
-  { source, columns }: NewestSource,
+  at: WindowId & { readonly seriesId: number },
+  { source, columns }: SourceWithColumns,
 ): void {
   const { count, sequence, lastOffset } = source;
   row.at = 0;
@@ -65,15 +65,15 @@ export function putNewest(
   tx.put(newestKey(at, at.seriesId), row.written());
 }
 
-export interface NewestSource {
+export interface SourceWithColumns {
   readonly source: PointSource;
   readonly columns: readonly (readonly [fieldId: number, column: Column])[];
 }
 
-export function forgetNewest(tx: Transaction, at: WindowPlace, seriesId: number): void {
+export function deleteNewestPoint(tx: Transaction, at: WindowId, seriesId: number): void {
   tx.delete(newestKey(at, seriesId));
 }
 
-function newestKey(at: WindowPlace, seriesId: number): Key {
+function newestKey(at: WindowId, seriesId: number): Key {
   return blockWindowPrefix(at) + noSeries + keyU32(seriesId);
 }

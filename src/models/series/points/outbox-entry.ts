@@ -10,15 +10,15 @@
  */
 import type { Transaction } from "../../../shard/transaction.ts";
 import { jsonBytes, readJson } from "../catalog/catalog-rows.ts";
-import { broughtKey } from "../catalog/rows.ts";
-import { corruption, SeriesWriter } from "../columns/series-bytes.ts";
-import { ShapeTable } from "../lines/shape.ts";
+import { forwardedMarkerKey } from "../catalog/rows.ts";
+import { corruptPointsError, SeriesWriter } from "../columns/series-bytes.ts";
+import { RowShapeTable } from "../lines/shape.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 import { decodeChunk, encodeChunk } from "./chunk.ts";
 import { decodeDrop, encodeDrop } from "./drop.ts";
 import type { DroppedPoints } from "./drop.ts";
-import { removalOf, storedRemoval } from "./removal-note.ts";
-import type { Removal, StoredRemoval } from "./removal-note.ts";
+import { fromStoredRemoval, toStoredRemoval } from "./removal-note.ts";
+import type { PointRemoval, StoredRemoval } from "./removal-note.ts";
 
 const POINTS = 0;
 const DROP = 1;
@@ -28,33 +28,33 @@ export type OutboxEntry =
   | { readonly kind: "points"; readonly batch: WriteBatch }
   | { readonly kind: "drop"; readonly dropped: DroppedPoints }
   /** The removals all belong to the same measurement and policy. */
-  | { readonly kind: "removals"; readonly removals: readonly Removal[] };
+  | { readonly kind: "removals"; readonly removals: readonly PointRemoval[] };
 
 const writer = new SeriesWriter();
 
-export function encodeEntry(entry: OutboxEntry): Buffer {
+export function encodeOutboxEntry(entry: OutboxEntry): Buffer {
   const after = (kind: number, bytes: Uint8Array) => Buffer.concat([Buffer.of(kind), bytes]);
   if (entry.kind === "drop") return after(DROP, encodeDrop({ ...entry.dropped, head: 0 }));
   if (entry.kind === "removals") {
-    return after(REMOVALS, jsonBytes(entry.removals.map(storedRemoval)));
+    return after(REMOVALS, jsonBytes(entry.removals.map(toStoredRemoval)));
   }
   const { batch } = entry;
-  const table = new ShapeTable();
+  const table = new RowShapeTable();
   const shapes = Array.from({ length: batch.rows }, (_, row) => table.of(batch, row));
   return after(POINTS, encodeChunk(writer, batch, shapes));
 }
 
 /** Decodes an outbox entry. Throws CORRUPTION if it is invalid. */
-export function decodeEntry(value: Uint8Array): OutboxEntry {
+export function decodeOutboxEntry(value: Uint8Array): OutboxEntry {
   const kind = value[0];
   const rest = value.subarray(1);
   if (kind === POINTS) return { kind: "points", batch: decodeChunk(rest) };
   if (kind === DROP) return { kind: "drop", dropped: decodeDrop(0, rest) };
-  if (kind !== REMOVALS) throw corruption(`unknown kind ${kind} of outbox entry`);
-  return { kind: "removals", removals: readJson<StoredRemoval[]>(rest).map(removalOf) };
+  if (kind !== REMOVALS) throw corruptPointsError(`unknown kind ${kind} of outbox entry`);
+  return { kind: "removals", removals: readJson<StoredRemoval[]>(rest).map(fromStoredRemoval) };
 }
 
-export function noteBrought(tx: Transaction): void {
-  tx.put(broughtKey, new Uint8Array());
-  tx.delete(broughtKey);
+export function markForwardedChunk(tx: Transaction): void {
+  tx.put(forwardedMarkerKey, new Uint8Array());
+  tx.delete(forwardedMarkerKey);
 }

@@ -13,34 +13,39 @@ import { SECOND_NS, WINDOW_HOURS_MAX } from "../catalog/series-time.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
 /** The removal of the points of several series at one timestamp. */
-export interface Removal {
+export interface PointRemoval {
   readonly policyId: number;
   readonly measurementId: number;
   readonly time: bigint;
   readonly seriesIds: readonly number[];
 }
 
-export type StoredRemoval = Omit<Removal, "time"> & { readonly time: string };
+export type StoredRemoval = Omit<PointRemoval, "time"> & { readonly time: string };
 
-export function noteRemoval(tx: Transaction, removal: Removal): void {
-  tx.put(removalKey, jsonBytes(storedRemoval(removal)));
+export function logPointRemoval(tx: Transaction, removal: PointRemoval): void {
+  tx.put(removalKey, jsonBytes(toStoredRemoval(removal)));
   tx.delete(removalKey);
 }
 
-export function readRemoval(value: Uint8Array): Removal {
-  return removalOf(readJson<StoredRemoval>(value));
+export function readRemoval(value: Uint8Array): PointRemoval {
+  return fromStoredRemoval(readJson<StoredRemoval>(value));
 }
 
-export function storedRemoval(removal: Removal): StoredRemoval {
+export function toStoredRemoval(removal: PointRemoval): StoredRemoval {
   return { ...removal, time: String(removal.time) };
 }
 
-export function removalOf(stored: StoredRemoval): Removal {
+export function fromStoredRemoval(stored: StoredRemoval): PointRemoval {
   return { ...stored, time: BigInt(stored.time) };
 }
 
 /** Converts a removal to a batch without fields, for code that needs only its series and times. */
-export function batchOfRemoval({ policyId, measurementId, time, seriesIds }: Removal): WriteBatch {
+export function removalToBatch({
+  policyId,
+  measurementId,
+  time,
+  seriesIds,
+}: PointRemoval): WriteBatch {
   const rows = seriesIds.length;
   const nanos = ((time % SECOND_NS) + SECOND_NS) % SECOND_NS;
   return {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import type { PointSource } from "./point-source.ts";
-import { batchesOf, clustersOf, sliceColumn } from "./scan.ts";
+import { scanSources, groupOverlappingSources, sliceColumn } from "./scan.ts";
 
 /** Creates a source with the offsets first, first + 1 … that records when it is decoded. */
 function source(first: number, count: number, decoded: string[] = []): PointSource {
@@ -25,18 +25,23 @@ function source(first: number, count: number, decoded: string[] = []): PointSour
 
 const part = { startHour: 0, from: 0, to: 1e9, descending: false, fieldIds: [1, 2] };
 
-test("clustersOf() groups sources that overlap, also transitively", () => {
-  const clusters = clustersOf([source(20, 5), source(0, 5), source(4, 8), source(11, 1)]);
+test("groupOverlappingSources() groups sources that overlap, also transitively", () => {
+  const clusters = groupOverlappingSources([
+    source(20, 5),
+    source(0, 5),
+    source(4, 8),
+    source(11, 1),
+  ]);
   assert.deepEqual(
     clusters.map((cluster) => cluster.map(({ firstOffset }) => firstOffset)),
     [[0, 4, 11], [20]],
   );
 });
 
-test("batchesOf() returns summaries of whole sources and decodes columns lazily", () => {
+test("scanSources() returns summaries of whole sources and decodes columns lazily", () => {
   const decoded: string[] = [];
   const sources = [source(0, 10, decoded), source(50, 10, decoded), source(100, 10, decoded)];
-  const batches = [...batchesOf(sources, { ...part, from: 5, to: 80 })];
+  const batches = [...scanSources(sources, { ...part, from: 5, to: 80 })];
   assert.deepEqual(
     batches.map((batch) => [batch.firstOffset, batch.lastOffset, batch.count]),
     [
@@ -53,8 +58,8 @@ test("batchesOf() returns summaries of whole sources and decodes columns lazily"
   assert.deepEqual(decoded, ["0/1"]);
 });
 
-test("batchesOf() splits large sources, and starts with the last part when descending", () => {
-  const batches = [...batchesOf([source(0, 20_000)], { ...part, descending: true })];
+test("scanSources() splits large sources, and starts with the last part when descending", () => {
+  const batches = [...scanSources([source(0, 20_000)], { ...part, descending: true })];
   assert.deepEqual(
     batches.map((batch) => [batch.firstOffset, batch.lastOffset]),
     [

@@ -13,7 +13,7 @@ import type { ColumnSummary, PointBatch } from "../columns/series-scan.ts";
 const BATCH_POINTS_MAX = 8192;
 
 /** The part of a window that is requested. */
-export interface WindowPart {
+export interface WindowScanOptions {
   readonly startHour: number;
   /** The inclusive range of time offsets to read. */
   readonly from: number;
@@ -23,14 +23,14 @@ export interface WindowPart {
 }
 
 /** Yields the points of the sources in batches. All sources must share one series and window. */
-export function* batchesOf(
+export function* scanSources(
   sources: readonly PointSource[],
-  part: WindowPart,
+  part: WindowScanOptions,
 ): Generator<PointBatch, void, undefined> {
   const inside = sources.filter((each) => {
     return each.lastOffset >= part.from && each.firstOffset <= part.to;
   });
-  const clusters = clustersOf(inside);
+  const clusters = groupOverlappingSources(inside);
   if (part.descending) clusters.reverse();
   for (const cluster of clusters) {
     const [first] = cluster as [PointSource];
@@ -40,7 +40,7 @@ export function* batchesOf(
 }
 
 /** Groups overlapping sources, and returns the groups in time order. */
-export function clustersOf(sources: readonly PointSource[]): PointSource[][] {
+export function groupOverlappingSources(sources: readonly PointSource[]): PointSource[][] {
   const clusters: PointSource[][] = [];
   let last: PointSource[] = [];
   let end = Number.NEGATIVE_INFINITY;
@@ -52,7 +52,7 @@ export function clustersOf(sources: readonly PointSource[]): PointSource[][] {
   return clusters;
 }
 
-function* slicesOf(source: PointSource, part: WindowPart): Generator<PointBatch> {
+function* slicesOf(source: PointSource, part: WindowScanOptions): Generator<PointBatch> {
   const { from, to, descending } = part;
   const start = source.firstOffset >= from ? 0 : lowerBound(source.offsets(), from);
   const end = source.lastOffset <= to ? source.count : upperBound(source.offsets(), to);
@@ -71,7 +71,7 @@ class SourceBatch implements PointBatch {
   readonly #start: number;
   readonly #end: number;
 
-  constructor(source: PointSource, part: WindowPart, rows: readonly [number, number]) {
+  constructor(source: PointSource, part: WindowScanOptions, rows: readonly [number, number]) {
     this.startHour = part.startHour;
     [this.#start, this.#end] = rows;
     this.count = this.#end - this.#start;

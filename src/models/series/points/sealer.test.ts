@@ -4,19 +4,19 @@ import { seriesBatch } from "../../../../test/support/series-batch.ts";
 import type { TestPoint } from "../../../../test/support/series-batch.ts";
 import { openTestShard } from "../../../../test/support/test-shard.ts";
 import { MemoryLog } from "../../../log/memory/memory-log.ts";
-import { BLOCK_BYTES_MAX, OPERATION_BYTES, readBlocks } from "./block-rows.ts";
-import { Drops } from "./drop.ts";
-import { Heads } from "./heads.ts";
+import { BLOCK_BYTES_MAX, BLOCK_BYTES_PER_OPERATION, readBlocks } from "./block-rows.ts";
+import { DropMarkers } from "./drop.ts";
+import { HeadList } from "./heads.ts";
 import {
-  allSpans,
+  allSpanClasses,
   blockPrefix,
   chunkPrefix,
-  rangeOf,
+  prefixKeyRange,
   readBlockKey,
   sealPrefix,
 } from "../catalog/rows.ts";
-import { readSealed, Sealer } from "./sealer.ts";
-import { readStats } from "./window-stats.ts";
+import { readSealWatermark, HeadSealer } from "./sealer.ts";
+import { readWindowStats } from "./window-stats.ts";
 import type { Shard } from "../../../shard/shard.ts";
 
 const SERIES = 3000;
@@ -25,9 +25,9 @@ const places = [
   { policyId: 1, startHour: 168 },
 ];
 
-async function frozenHead(shard: Shard): Promise<Heads> {
-  const heads = new Heads(shard, { bytesMax: 1e9, onFrozen: () => {} });
-  heads.load(shard.tip, new Drops());
+async function frozenHead(shard: Shard): Promise<HeadList> {
+  const heads = new HeadList(shard, { bytesMax: 1e9, onFrozen: () => {} });
+  heads.load(shard.tip, new DropMarkers());
   const points = Array.from({ length: SERIES }, (_, i): TestPoint => {
     return { seriesId: i, time: BigInt(i % 2) * 168n * 3_600_000_000_000n, fields: { 1: i } };
   });
@@ -37,11 +37,11 @@ async function frozenHead(shard: Shard): Promise<Heads> {
 }
 
 function count(shard: Shard, prefix: string): number {
-  const { start, end } = rangeOf(prefix);
+  const { start, end } = prefixKeyRange(prefix);
   return [...shard.tip.range(start, end)].length;
 }
 
-test("Sealer makes blocks in several operations and deletes the chunks in the last", async () => {
+test("HeadSealer makes blocks in several operations and deletes the chunks in the last", async () => {
   const { shard } = await openTestShard();
   const heads = await frozenHead(shard);
   const [head] = heads.all;
@@ -50,43 +50,43 @@ test("Sealer makes blocks in several operations and deletes the chunks in the la
   // Create a new sealer for each operation, as if the process had restarted.
   for (let isLast = false; !isLast; operations++) {
     assert.equal(count(shard, chunkPrefix), 1);
-    isLast = shard.run((tx) => new Sealer(head, tx, new Drops()).seal(tx));
+    isLast = shard.run((tx) => new HeadSealer(head, tx, new DropMarkers()).seal(tx));
   }
   assert.ok(operations > 2);
   assert.equal(count(shard, blockPrefix), SERIES);
   assert.equal(count(shard, chunkPrefix) + count(shard, sealPrefix), 0);
   for (const at of places) {
-    const { points, blocks, seals } = readStats(shard.tip, at);
+    const { points, blocks, seals } = readWindowStats(shard.tip, at);
     assert.deepEqual([points, blocks, seals], [SERIES / 2, SERIES / 2, 1]);
   }
-  assert.deepEqual(readSealed(shard.tip), { nextHead: 2, record: 1 });
+  assert.deepEqual(readSealWatermark(shard.tip), { nextHead: 2, record: 1 });
   await shard.close();
 });
 
-test("Sealer omits dropped points", async () => {
+test("HeadSealer omits dropped points", async () => {
   const { shard } = await openTestShard();
   const heads = await frozenHead(shard);
-  const drops = new Drops();
+  const drops = new DropMarkers();
   const common = { head: 1, policyIds: [1] };
   shard.run((tx) => {
     drops.put(tx, { ...common, startHour: 168, seriesIds: undefined });
     drops.put(tx, { ...common, startHour: undefined, seriesIds: Uint32Array.of(0, 2) });
   });
-  const sealer = new Sealer(heads.all[0] as (typeof heads.all)[0], shard.tip, drops);
+  const sealer = new HeadSealer(heads.all[0] as (typeof heads.all)[0], shard.tip, drops);
   for (let isLast = false; !isLast;) isLast = shard.run((tx) => sealer.seal(tx));
-  const { start, end } = rangeOf(blockPrefix);
+  const { start, end } = prefixKeyRange(blockPrefix);
   const sealed = Array.from(shard.tip.range(start, end), ([key]) => readBlockKey(key));
   assert.equal(sealed.length, SERIES / 2 - 2);
   assert.ok(sealed.every(({ startHour, seriesId }) => startHour === 0 && seriesId > 2));
   await shard.close();
 });
 
-test("Sealer continues within a series that is too large for one operation", async () => {
+test("HeadSealer continues within a series that is too large for one operation", async () => {
   // Use the size limit that applies in a cluster.
   const log = new MemoryLog(8_000_000);
   const { shard } = await openTestShard({ memtableBytesMax: 2 ** 26 }, { log });
-  const heads = new Heads(shard, { bytesMax: 1e9, onFrozen: () => {} });
-  heads.load(shard.tip, new Drops());
+  const heads = new HeadList(shard, { bytesMax: 1e9, onFrozen: () => {} });
+  heads.load(shard.tip, new DropMarkers());
   const times = Array.from({ length: 600 }, (_, i) => i);
   // The data exceeds one transaction, although it has fewer points than a full block.
   for (const part of [times.slice(300), times.slice(0, 301)]) {
@@ -99,23 +99,25 @@ test("Sealer continues within a series that is too large for one operation", asy
   heads.freeze();
   const [head] = heads.all;
   assert.ok(head !== undefined);
-  let sealer = new Sealer(head, shard.tip, new Drops());
+  let sealer = new HeadSealer(head, shard.tip, new DropMarkers());
   const at = { policyId: 1, startHour: 0 };
   for (let operations = 0, isLast = false; !isLast; operations++) {
     // Simulate a restart.
-    if (operations % 2 === 0) sealer = new Sealer(head, shard.tip, new Drops());
-    const before = readStats(shard.tip, at).bytes;
+    if (operations % 2 === 0) sealer = new HeadSealer(head, shard.tip, new DropMarkers());
+    const before = readWindowStats(shard.tip, at).bytes;
     isLast = await shard.execute((tx) => sealer.seal(tx));
-    assert.ok(readStats(shard.tip, at).bytes - before <= OPERATION_BYTES + BLOCK_BYTES_MAX);
+    assert.ok(
+      readWindowStats(shard.tip, at).bytes - before <= BLOCK_BYTES_PER_OPERATION + BLOCK_BYTES_MAX,
+    );
   }
-  const range = { from: 0, to: times.length, spans: allSpans };
+  const range = { from: 0, to: times.length, spans: allSpanClasses };
   const blocks = readBlocks(shard.tip, { ...at, seriesId: 1 }, range);
   const offsets = blocks.flatMap(({ source }) => [...source.offsets()]);
   assert.deepEqual(
     offsets.toSorted((a, b) => a - b),
     times,
   );
-  const { points, seals } = readStats(shard.tip, at);
+  const { points, seals } = readWindowStats(shard.tip, at);
   assert.deepEqual([points, seals], [2 * times.length, 1]);
   await shard.close();
 });

@@ -11,12 +11,12 @@
 import { keyU48Max } from "../../../base/key.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { BlockEdit, columnsOf, OPERATION_BYTES } from "./block-rows.ts";
+import { BlockEdit, sourceColumns, BLOCK_BYTES_PER_OPERATION } from "./block-rows.ts";
 import type { Head, HeadWindow } from "./head.ts";
 import { HeadSource } from "./head-source.ts";
 import { MergedSource } from "./merged-source.ts";
-import type { NewestSource } from "./newest-point.ts";
-import { chunksOf, readChunkKey, sealedKey, sealKey } from "../catalog/rows.ts";
+import type { SourceWithColumns } from "./newest-point.ts";
+import { headChunksRange, readChunkKey, sealedKey, sealKey } from "../catalog/rows.ts";
 import { SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
 import { NO_ROW } from "../index/series-table.ts";
 
@@ -30,32 +30,32 @@ const HOUR_MIN = -(2 ** 31);
 const HOUR_MAX = 2 ** 31 - 1;
 
 /** Identifies the dropped windows and series, whose points must not be sealed. */
-export interface Dropped {
+export interface DroppedPointsFilter {
   window(head: Head, window: HeadWindow): boolean;
   series(head: Head, seriesId: number): boolean;
 }
 
 /** A partly sealed series, of which only the earliest `rows` rows are in blocks. */
-interface BegunSeries {
+interface PartlySealedSeries {
   readonly seriesId: number;
   readonly rows: number;
   /** The series' points, which are cached so that each operation need not read them again. */
-  readonly points?: NewestSource;
+  readonly points?: SourceWithColumns;
 }
 
 /** Seals one frozen head, step by step. */
-export class Sealer {
+export class HeadSealer {
   readonly head: Head;
-  readonly #dropped: Dropped;
+  readonly #dropped: DroppedPointsFilter;
   readonly #windows: readonly HeadWindow[];
   #window = 0;
   /** The series of the current window, and how many of them are sealed. */
   #series: Uint32Array;
   #done = 0;
-  #begun: BegunSeries | undefined;
+  #begun: PartlySealedSeries | undefined;
 
   /** Resumes from the head's progress row, if there is one. */
-  constructor(head: Head, view: ReadView, dropped: Dropped) {
+  constructor(head: Head, view: ReadView, dropped: DroppedPointsFilter) {
     this.head = head;
     this.#dropped = dropped;
     this.#windows = [...head.windows()].sort((a, b) => {
@@ -77,7 +77,7 @@ export class Sealer {
     let written = 0;
     let edit: BlockEdit | undefined;
     const hasRoom = (): boolean => {
-      return cost < SLICE_COST_MAX && written + (edit?.written ?? 0) < OPERATION_BYTES;
+      return cost < SLICE_COST_MAX && written + (edit?.written ?? 0) < BLOCK_BYTES_PER_OPERATION;
     };
     while (window < this.#windows.length && hasRoom()) {
       const at = this.#windows[window] as HeadWindow;
@@ -101,7 +101,7 @@ export class Sealer {
       done = 0;
     }
     edit?.finishSeal(false);
-    if (window < this.#windows.length) this.#putPlace(tx, { window, series, done, begun });
+    if (window < this.#windows.length) this.#putProgress(tx, { window, series, done, begun });
     else finishHead(tx, this.head);
     tx.onApplied(() => {
       this.#window = window;
@@ -116,8 +116,8 @@ export class Sealer {
   #sealSeries(
     edit: BlockEdit,
     window: HeadWindow,
-    from: BegunSeries,
-  ): { readonly rows: number; readonly begun?: BegunSeries } {
+    from: PartlySealedSeries,
+  ): { readonly rows: number; readonly begun?: PartlySealedSeries } {
     const { seriesId } = from;
     if (this.#dropped.series(this.head, seriesId)) return { rows: 0 };
     const row = this.head.onlyRowOf(window, seriesId, this.head.durableRows);
@@ -130,24 +130,24 @@ export class Sealer {
     return { rows, begun: { seriesId, rows: next, points } };
   }
 
-  #pointsOf(window: HeadWindow, seriesId: number): NewestSource | undefined {
+  #pointsOf(window: HeadWindow, seriesId: number): SourceWithColumns | undefined {
     const all = HeadSource.of(this.head, window, { seriesId, end: this.head.durableRows });
     if (all === undefined) return undefined;
     const source = all.hasRepeats ? new MergedSource([all]) : all;
-    return { source, columns: columnsOf(source) };
+    return { source, columns: sourceColumns(source) };
   }
 
   #seriesOf(window: number): Uint32Array {
     return this.#windows[window]?.series.sortedIds() ?? new Uint32Array(0);
   }
 
-  #putPlace(
+  #putProgress(
     tx: Transaction,
     at: {
       readonly window: number;
       readonly series: Uint32Array;
       readonly done: number;
-      readonly begun: BegunSeries | undefined;
+      readonly begun: PartlySealedSeries | undefined;
     },
   ): void {
     const { policyId, startHour } = this.#windows[at.window] as HeadWindow;
@@ -182,8 +182,8 @@ export class Sealer {
 
 /** Deletes the chunks of a fully sealed head, and ensures that its number is never reused. */
 function finishHead(tx: Transaction, head: Head): void {
-  const { start, end } = chunksOf(head.sequence);
-  const sealed = readSealed(tx);
+  const { start, end } = headChunksRange(head.sequence);
+  const sealed = readSealWatermark(tx);
   const nextHead = Math.max(sealed.nextHead, head.sequence + 1);
   let { record } = sealed;
   for (const [key] of tx.range(start, end, { reverse: true, limit: 1 })) {
@@ -198,14 +198,14 @@ function finishHead(tx: Transaction, head: Head): void {
 }
 
 /** The high-water marks of the heads that have been sealed. */
-export interface Sealed {
+export interface SealWatermark {
   /** The lowest sequence number that a new head may have. */
   readonly nextHead: number;
   /** The newest log record that contained a chunk of a sealed head, or 0 if there is none. */
   readonly record: number;
 }
 
-export function readSealed(view: ReadView): Sealed {
+export function readSealWatermark(view: ReadView): SealWatermark {
   const bytes = view.get(sealedKey);
   if (bytes === undefined) return { nextHead: 1, record: 0 };
   const reader = new SeriesReader(bytes);

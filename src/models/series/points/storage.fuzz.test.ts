@@ -13,7 +13,7 @@ import { openTestShard, turn } from "../../../../test/support/test-shard.ts";
 import type { TestShard } from "../../../../test/support/test-shard.ts";
 import type { PointBatch, SeriesView } from "../columns/series-scan.ts";
 import { CronosError, isCronosError } from "../../../base/errors.ts";
-import { timeAt } from "../catalog/series-time.ts";
+import { timeAtOffset } from "../catalog/series-time.ts";
 import { SeriesStorage } from "./storage.ts";
 
 const policyId = 7;
@@ -78,8 +78,8 @@ class Pair {
     const startHour = window * windowHours;
     const at = { policyId, startHour };
     await this.parts.shard.execute((tx) => this.storage.dropWindow(tx, at));
-    const from = timeAt(startHour, 0);
-    this.model.delete({ from, to: timeAt(startHour + windowHours, -1) });
+    const from = timeAtOffset(startHour, 0);
+    this.model.delete({ from, to: timeAtOffset(startHour + windowHours, -1) });
   }
 
   async dropPolicy(): Promise<void> {

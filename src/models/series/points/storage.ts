@@ -17,29 +17,29 @@ import type { DerivedState } from "../../../shard/shard-options.ts";
 import type { Shard } from "../../../shard/shard.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { Background } from "./background.ts";
-import { Deleter } from "./deleter.ts";
+import { StorageMaintenance } from "./background.ts";
+import { PointDeleter } from "./deleter.ts";
 import type { DeleteCondition } from "./deleter.ts";
-import { Drops } from "./drop.ts";
-import { Heads } from "./heads.ts";
+import { DropMarkers } from "./drop.ts";
+import { HeadList } from "./heads.ts";
 import {
-  allOfWindow,
-  blocksOfPolicy,
-  rangeOf,
+  windowRowsRange,
+  policyBlocksRange,
+  prefixKeyRange,
   windowKey,
   windowPrefix,
-  windowsOf,
+  policyWindowsRange,
 } from "../catalog/rows.ts";
-import type { KeyRange, WindowPlace } from "../catalog/rows.ts";
+import type { KeyRange, WindowId } from "../catalog/rows.ts";
 import { ascendingIds } from "../index/series-ids.ts";
 import { HOUR_NS_BIG, OFFSET_END } from "../catalog/series-time.ts";
 import { StorageView } from "./view.ts";
 import { hasPointsElsewhere, seriesWithBlocks } from "./window-series.ts";
-import type { Window } from "./window-stats.ts";
-import { noStats, readWindows, WindowCache } from "./window-stats.ts";
+import type { StoredWindow } from "./window-stats.ts";
+import { emptyWindowStats, readWindows, WindowCache } from "./window-stats.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 import type { DroppedPoints } from "./drop.ts";
-import type { SeriesOutside } from "./window-series.ts";
+import type { SeriesPresenceQuery } from "./window-series.ts";
 
 /** The maximum number of points in one batch. */
 export const BATCH_ROWS_MAX = 100_000;
@@ -75,19 +75,19 @@ export class SeriesStorage implements DerivedState {
   readonly #shard: Shard;
   /** The window cache that views share for as long as `record` is the last durable record. */
   #stored = { record: -1, windows: new WindowCache() };
-  readonly #heads: Heads;
-  readonly #drops = new Drops();
-  readonly #background: Background;
+  readonly #heads: HeadList;
+  readonly #drops = new DropMarkers();
+  readonly #background: StorageMaintenance;
 
   /** Rebuilds the in-memory state from the shard's rows, and starts the background work. */
   constructor(options: SeriesStorageOptions) {
     const { shard, clock, onError, headBytesMax = HEAD_BYTES_MAX } = options;
     this.#shard = shard;
-    this.#heads = new Heads(shard, {
+    this.#heads = new HeadList(shard, {
       bytesMax: headBytesMax,
       onFrozen: () => this.#background.requestSeal(),
     });
-    this.#background = new Background({
+    this.#background = new StorageMaintenance({
       shard,
       clock,
       onError,
@@ -144,14 +144,14 @@ export class SeriesStorage implements DerivedState {
 
   /** Drops all points of a policy. Its id must never be reused. */
   dropPolicy(tx: Transaction, policyId: number): void {
-    deleteRange(tx, blocksOfPolicy(policyId));
-    deleteRange(tx, windowsOf(policyId));
+    deleteRange(tx, policyBlocksRange(policyId));
+    deleteRange(tx, policyWindowsRange(policyId));
     this.#drop(tx, { policyIds: [policyId] });
   }
 
   /** Drops all points in a window of a policy. The window can receive new points afterwards. */
-  dropWindow(tx: Transaction, at: WindowPlace): void {
-    deleteRange(tx, allOfWindow(at));
+  dropWindow(tx: Transaction, at: WindowId): void {
+    deleteRange(tx, windowRowsRange(at));
     tx.delete(windowKey(at));
     this.#drop(tx, { policyIds: [at.policyId], startHour: at.startHour });
   }
@@ -172,14 +172,14 @@ export class SeriesStorage implements DerivedState {
    * Returns up to `limit` ascending ids, starting at `from`, of series that have blocks in a
    * window. Unsealed points are ignored.
    */
-  seriesIn(at: WindowPlace, part: { readonly from: number; readonly limit: number }): number[] {
+  seriesIn(at: WindowId, part: { readonly from: number; readonly limit: number }): number[] {
     return seriesWithBlocks(this.#shard.tip, at, part);
   }
 
   /**
    * Returns whether a series has points in any window of the given policies except `series.but`.
    */
-  hasPointsElsewhere(view: ReadView, series: SeriesOutside): boolean {
+  hasPointsElsewhere(view: ReadView, series: SeriesPresenceQuery): boolean {
     const recent = { heads: this.#heads.all, drops: this.#drops };
     return hasPointsElsewhere(view, series, recent);
   }
@@ -188,8 +188,9 @@ export class SeriesStorage implements DerivedState {
    * Returns the windows of one policy or all policies, ordered by policy and time. Windows with
    * only unsealed points are included, but the statistics count only sealed points.
    */
-  windows(policyId?: number): readonly Window[] {
-    const range = policyId === undefined ? rangeOf(windowPrefix) : windowsOf(policyId);
+  windows(policyId?: number): readonly StoredWindow[] {
+    const range =
+      policyId === undefined ? prefixKeyRange(windowPrefix) : policyWindowsRange(policyId);
     const windows = [...readWindows(this.#shard.durable, range)];
     const known = new Set(windows.map(windowKey));
     for (const head of this.#heads.all) {
@@ -199,7 +200,7 @@ export class SeriesStorage implements DerivedState {
         if (policyId !== undefined && policyId !== at.policyId) continue;
         if (known.has(windowKey(at)) || this.#drops.durableWindow(head, window)) continue;
         known.add(windowKey(at));
-        windows.push({ ...at, stats: noStats });
+        windows.push({ ...at, stats: emptyWindowStats });
       }
     }
     return windows.sort((a, b) => a.policyId - b.policyId || a.startHour - b.startHour);
@@ -239,13 +240,13 @@ export class SeriesStorage implements DerivedState {
     return await this.#background.run(async () => {
       await this.#background.sealFrozen();
       let removed = 0;
-      for (const window of readWindows(this.#shard.tip, windowsOf(what.policyId))) {
+      for (const window of readWindows(this.#shard.tip, policyWindowsRange(what.policyId))) {
         const start = BigInt(window.startHour) * HOUR_NS_BIG;
         const from = Number(maxOf(what.from - start, 0n));
         const to = Number(minOf(what.to - start, OFFSET_END_BIG));
         if (from > to) continue;
         const { where, fieldIds } = what;
-        const deleter = new Deleter({ window, seriesIds, from, to, head, where, fieldIds });
+        const deleter = new PointDeleter({ window, seriesIds, from, to, head, where, fieldIds });
         while (!deleter.isDone) {
           await this.#background.freeingStep((tx) => {
             deleter.step(tx);

@@ -5,7 +5,13 @@
 import type { Key } from "../../../base/key.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
 import { decodeChunk } from "./chunk.ts";
-import { chunkKey, chunkPrefix, chunksOf, rangeOf, readChunkKey } from "../catalog/rows.ts";
+import {
+  chunkKey,
+  chunkPrefix,
+  headChunksRange,
+  prefixKeyRange,
+  readChunkKey,
+} from "../catalog/rows.ts";
 import type { WriteBatch } from "../lines/write-batch.ts";
 
 /** The points of one record of the log. */
@@ -15,13 +21,13 @@ export interface StoredWrite {
 }
 
 /** Returns the first write after the log record `after`, or undefined if there is none. */
-export function writeAfter(view: ReadView, after: number): StoredWrite | undefined {
+export function readNextStoredWrite(view: ReadView, after: number): StoredWrite | undefined {
   const start = firstAfter(view, after);
   if (start === undefined) return undefined;
   const { record } = readChunkKey(start);
   const batches: WriteBatch[] = [];
   // A record has chunks in two heads when the first of them was full.
-  for (const [key, bytes] of view.range(start, rangeOf(chunkPrefix).end)) {
+  for (const [key, bytes] of view.range(start, prefixKeyRange(chunkPrefix).end)) {
     if (readChunkKey(key).record !== record) break;
     batches.push(decodeChunk(bytes));
   }
@@ -32,12 +38,12 @@ export function writeAfter(view: ReadView, after: number): StoredWrite | undefin
  * Returns the key of the first chunk after record `after`. Later heads always hold later records.
  */
 function firstAfter(view: ReadView, after: number): Key | undefined {
-  const all = rangeOf(chunkPrefix);
+  const all = prefixKeyRange(chunkPrefix);
   for (let from = all.start; ;) {
     const [first] = view.range(from, all.end, { limit: 1 });
     if (first === undefined) return undefined;
     const { head } = readChunkKey(first[0]);
-    const { end } = chunksOf(head);
+    const { end } = headChunksRange(head);
     const [found] = view.range(chunkKey({ head, record: after + 1, place: 0 }), end, { limit: 1 });
     if (found !== undefined) return found[0];
     if (end === undefined) return undefined;

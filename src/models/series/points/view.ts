@@ -3,17 +3,17 @@
  * were durable at that moment. The view keeps reading its heads even if they are sealed meanwhile.
  */
 import { assert } from "../../../base/assert.ts";
-import { BlockAhead } from "./block-ahead.ts";
-import { blockSizes, firstBlock, lastFirstOffset, readBlocks } from "./block-rows.ts";
+import { BlockReadAhead } from "./block-ahead.ts";
+import { blockSizes, firstBlock, latestBlockStart, readBlocks } from "./block-rows.ts";
 import type { Column } from "../columns/column.ts";
-import type { Drops } from "./drop.ts";
+import type { DropMarkers } from "./drop.ts";
 import type { Head, HeadWindow } from "./head.ts";
 import { HeadSource } from "./head-source.ts";
-import { readNewest } from "./newest-point.ts";
+import { readNewestPoint } from "./newest-point.ts";
 import type { PointSource } from "./point-source.ts";
-import { batchesOf } from "./scan.ts";
-import type { WindowPart } from "./scan.ts";
-import type { PointBatch, ScanRange, SeriesPlace, SeriesView } from "../columns/series-scan.ts";
+import { scanSources } from "./scan.ts";
+import type { WindowScanOptions } from "./scan.ts";
+import type { PointBatch, ScanRange, SeriesLocation, SeriesView } from "../columns/series-scan.ts";
 import { HOUR_NS_BIG, OFFSET_END } from "../catalog/series-time.ts";
 import type { WindowCache } from "./window-stats.ts";
 import type { Snapshot } from "../../../store/base-tree.ts";
@@ -35,12 +35,12 @@ interface WindowParts {
   /** Whether the window may have newest-point rows. */
   readonly hasNewest: boolean;
   /** The read-ahead for the window's blocks, or undefined if it has no blocks. */
-  readonly ahead: BlockAhead | undefined;
+  readonly ahead: BlockReadAhead | undefined;
   readonly heads: { readonly part: HeadPart; readonly window: HeadWindow }[];
 }
 
 /** The fields, windows and time range of a read whose cost is estimated. */
-export interface ReadPart {
+export interface ReadCostRequest {
   readonly fieldIds: readonly number[];
   readonly startHours: ReadonlySet<number>;
   readonly from: bigint;
@@ -69,7 +69,7 @@ interface PartEnd {
 
 interface ViewParts {
   readonly heads: readonly Head[];
-  readonly drops: Drops;
+  readonly drops: DropMarkers;
   /** The cache of window statistics, which must match the snapshot. */
   readonly stored: WindowCache;
 }
@@ -92,7 +92,7 @@ export class StorageView implements SeriesView {
   }
 
   *scan(
-    series: SeriesPlace,
+    series: SeriesLocation,
     fieldIds: readonly number[],
     range: ScanRange,
   ): Generator<PointBatch, void, undefined> {
@@ -109,17 +109,17 @@ export class StorageView implements SeriesView {
       const near = isNewest ? undefined : window.ahead?.blocksOf(series.seriesId);
       if (near !== undefined) {
         const heads = headSources(window, series.seriesId, part);
-        yield* batchesOf([...near.map(({ source }) => source), ...heads], part);
+        yield* scanSources([...near.map(({ source }) => source), ...heads], part);
         continue;
       }
       // A query for only the first or last points should not have to read all blocks.
       const end = range.takesFew === true ? this.#endOf(series, window, part) : undefined;
       if (end !== undefined) {
-        yield* batchesOf(end.sources, { ...part, from: end.from, to: end.to });
+        yield* scanSources(end.sources, { ...part, from: end.from, to: end.to });
         if (descending) part.to = end.from - 1;
         else part.from = end.to + 1;
       }
-      if (part.to >= part.from) yield* batchesOf(this.#sourcesOf(series, window, part), part);
+      if (part.to >= part.from) yield* scanSources(this.#sourcesOf(series, window, part), part);
     }
   }
 
@@ -130,8 +130,8 @@ export class StorageView implements SeriesView {
 
   /** Estimates the cost of reading a series. */
   costOf(
-    { policyId, seriesId }: SeriesPlace,
-    { fieldIds, startHours, from, to }: ReadPart,
+    { policyId, seriesId }: SeriesLocation,
+    { fieldIds, startHours, from, to }: ReadCostRequest,
   ): ReadCost {
     const cost = { windows: 0, cachedValues: 0, sealedWindows: 0, blocks: 0, blockBytes: 0 };
     const range = { from: 0, to: OFFSET_END };
@@ -163,7 +163,7 @@ export class StorageView implements SeriesView {
   }
 
   #sourcesOf(
-    series: SeriesPlace,
+    series: SeriesLocation,
     window: WindowParts,
     range: { readonly from: number; readonly to: number },
   ): readonly PointSource[] {
@@ -177,7 +177,11 @@ export class StorageView implements SeriesView {
   /**
    * Returns roughly the first block of points in scan order, or undefined to read the whole range.
    */
-  #endOf(series: SeriesPlace, window: WindowParts, part: WindowPart): PartEnd | undefined {
+  #endOf(
+    series: SeriesLocation,
+    window: WindowParts,
+    part: WindowScanOptions,
+  ): PartEnd | undefined {
     const { from, to, descending } = part;
     if (descending) return this.#newestPart(series, window, { from, to });
     const { policyId, seriesId } = series;
@@ -190,7 +194,7 @@ export class StorageView implements SeriesView {
   }
 
   #newestPart(
-    series: SeriesPlace,
+    series: SeriesLocation,
     window: WindowParts,
     range: { readonly from: number; readonly to: number },
   ): PartEnd | undefined {
@@ -202,7 +206,7 @@ export class StorageView implements SeriesView {
       if (offset !== undefined && offset <= range.to) from = Math.max(from, offset);
     }
     const at = { policyId, startHour, seriesId };
-    const known = hasNewest ? readNewest(this.#snapshot, at, seriesId) : undefined;
+    const known = hasNewest ? readNewestPoint(this.#snapshot, at, seriesId) : undefined;
     if (known !== undefined && known.lastOffset <= range.to) {
       // No block has a later point than the newest-point row.
       from = Math.max(from, known.lastOffset);
@@ -211,7 +215,7 @@ export class StorageView implements SeriesView {
       return { from, to: range.to, sources };
     }
     if (spans > 0) {
-      from = Math.max(from, lastFirstOffset(this.#snapshot, at, { ...range, spans }) ?? 0);
+      from = Math.max(from, latestBlockStart(this.#snapshot, at, { ...range, spans }) ?? 0);
     }
     if (from === range.from) return undefined;
     const end = { from, to: range.to };
@@ -226,7 +230,7 @@ export class StorageView implements SeriesView {
       const { spans, newest } = stats;
       const hasNewest = newest === 1;
       const at = { policyId, startHour };
-      const ahead = spans === 0 ? undefined : new BlockAhead(this.#snapshot, at);
+      const ahead = spans === 0 ? undefined : new BlockReadAhead(this.#snapshot, at);
       windows.set(startHour, { startHour, spans, hasNewest, ahead, heads: [] });
     }
     for (const part of this.#heads) {

@@ -1,30 +1,30 @@
 /** Finds the series that have points in a window, and checks whether they have points elsewhere. */
 import type { ReadView } from "../../../store/base-tree.ts";
-import type { Drops } from "./drop.ts";
+import type { DropMarkers } from "./drop.ts";
 import type { Head } from "./head.ts";
 import {
-  allSpans,
-  blocksBetween,
-  blocksOfWindow,
+  allSpanClasses,
+  blockRangesBetween,
+  windowBlocksRange,
   readBlockKey,
-  windowsOf,
+  policyWindowsRange,
 } from "../catalog/rows.ts";
-import type { WindowPlace } from "../catalog/rows.ts";
+import type { WindowId } from "../catalog/rows.ts";
 import { NO_ROW } from "../index/series-table.ts";
 import { readWindows } from "./window-stats.ts";
 
-const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allSpans };
+const wholeWindow = { from: 0, to: Number.POSITIVE_INFINITY, spans: allSpanClasses };
 
 /** Returns up to `limit` ascending ids, starting at `from`, of series with blocks in the window. */
 export function seriesWithBlocks(
   view: ReadView,
-  at: WindowPlace,
+  at: WindowId,
   { from, limit }: { readonly from: number; readonly limit: number },
 ): number[] {
   const ids: number[] = [];
   let next = from;
   while (ids.length < limit && next <= 0xffffffff) {
-    const { start, end } = blocksOfWindow(at, next);
+    const { start, end } = windowBlocksRange(at, next);
     const [row] = view.range(start, end, { limit: 1 });
     if (row === undefined) break;
     const { seriesId } = readBlockKey(row[0]);
@@ -34,20 +34,20 @@ export function seriesWithBlocks(
   return ids;
 }
 
-export interface SeriesOutside {
+export interface SeriesPresenceQuery {
   readonly seriesId: number;
   readonly policyIds: readonly number[];
-  readonly but?: WindowPlace | undefined;
+  readonly but?: WindowId | undefined;
 }
 
 /** Returns whether a series has points in any window of the given policies except `series.but`. */
 export function hasPointsElsewhere(
   view: ReadView,
-  series: SeriesOutside,
-  recent: { readonly heads: readonly Head[]; readonly drops: Drops },
+  series: SeriesPresenceQuery,
+  recent: { readonly heads: readonly Head[]; readonly drops: DropMarkers },
 ): boolean {
   const { seriesId, policyIds, but } = series;
-  const isElsewhere = ({ policyId, startHour }: WindowPlace): boolean => {
+  const isElsewhere = ({ policyId, startHour }: WindowId): boolean => {
     return policyId !== but?.policyId || startHour !== but.startHour;
   };
   for (const head of recent.heads) {
@@ -58,9 +58,9 @@ export function hasPointsElsewhere(
     }
   }
   return policyIds.some((policyId) => {
-    for (const window of readWindows(view, windowsOf(policyId))) {
+    for (const window of readWindows(view, policyWindowsRange(policyId))) {
       if (!isElsewhere(window)) continue;
-      const ranges = blocksBetween({ ...window, seriesId }, wholeWindow);
+      const ranges = blockRangesBetween({ ...window, seriesId }, wholeWindow);
       for (const { start, end } of ranges) {
         for (const _row of view.range(start, end, { limit: 1 })) return true;
       }

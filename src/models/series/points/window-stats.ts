@@ -13,9 +13,9 @@
 import { getOrCreate } from "../../../base/maps.ts";
 import type { Transaction } from "../../../shard/transaction.ts";
 import type { ReadView } from "../../../store/base-tree.ts";
-import { readWindowKey, windowKey, windowsOf } from "../catalog/rows.ts";
-import type { KeyRange, WindowPlace } from "../catalog/rows.ts";
-import { corruption, SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
+import { readWindowKey, windowKey, policyWindowsRange } from "../catalog/rows.ts";
+import type { KeyRange, WindowId } from "../catalog/rows.ts";
+import { corruptPointsError, SeriesReader, SeriesWriter } from "../columns/series-bytes.ts";
 
 const FORMAT = 1;
 
@@ -31,11 +31,11 @@ export interface WindowStats {
   readonly newest: number;
 }
 
-export interface Window extends WindowPlace {
+export interface StoredWindow extends WindowId {
   readonly stats: WindowStats;
 }
 
-export const noStats: WindowStats = {
+export const emptyWindowStats: WindowStats = {
   points: 0,
   blocks: 0,
   bytes: 0,
@@ -46,13 +46,13 @@ export const noStats: WindowStats = {
   newest: 0,
 };
 
-export function readStats(view: ReadView, at: WindowPlace): WindowStats {
+export function readWindowStats(view: ReadView, at: WindowId): WindowStats {
   const bytes = view.get(windowKey(at));
-  return bytes === undefined ? noStats : decode(bytes);
+  return bytes === undefined ? emptyWindowStats : decode(bytes);
 }
 
 /** Stores a window's statistics, or deletes them if the window has no blocks. */
-export function writeStats(tx: Transaction, at: WindowPlace, stats: WindowStats): void {
+export function writeWindowStats(tx: Transaction, at: WindowId, stats: WindowStats): void {
   if (stats.blocks === 0) return tx.delete(windowKey(at));
   const writer = new SeriesWriter();
   writer.u8(FORMAT);
@@ -63,7 +63,7 @@ export function writeStats(tx: Transaction, at: WindowPlace, stats: WindowStats)
 }
 
 /** Returns the windows in a key range, ordered by policy and time. */
-export function readWindows(view: ReadView, range: KeyRange): readonly Window[] {
+export function readWindows(view: ReadView, range: KeyRange): readonly StoredWindow[] {
   return Array.from(view.range(range.start, range.end), ([key, bytes]) => {
     return { ...readWindowKey(key), stats: decode(bytes) };
   });
@@ -71,16 +71,18 @@ export function readWindows(view: ReadView, range: KeyRange): readonly Window[] 
 
 /** Caches the windows of each policy for all views of the same database state. */
 export class WindowCache {
-  readonly #windows = new Map<number, readonly Window[]>();
+  readonly #windows = new Map<number, readonly StoredWindow[]>();
 
-  of(view: ReadView, policyId: number): readonly Window[] {
-    return getOrCreate(this.#windows, policyId, () => readWindows(view, windowsOf(policyId)));
+  of(view: ReadView, policyId: number): readonly StoredWindow[] {
+    return getOrCreate(this.#windows, policyId, () =>
+      readWindows(view, policyWindowsRange(policyId)),
+    );
   }
 }
 
 function decode(bytes: Uint8Array): WindowStats {
   const reader = new SeriesReader(bytes);
-  if (reader.u8() !== FORMAT) throw corruption("the format of a window is not 1");
+  if (reader.u8() !== FORMAT) throw corruptPointsError("the format of a window is not 1");
   const next = (): number => reader.count(0, Number.MAX_SAFE_INTEGER);
   return {
     points: next(),

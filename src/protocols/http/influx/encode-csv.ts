@@ -4,7 +4,7 @@
  * as a separate table.
  */
 import type { Cell, ResultSeries } from "../../../engine/series/results/query-result.ts";
-import { plainDigits } from "../../../influxql/plain-digits.ts";
+import { formatWithoutExponent } from "../../../influxql/plain-digits.ts";
 import { escapeTag } from "../../../models/series/index/series-tags.ts";
 import type { QueryEventStream } from "./encode-json.ts";
 
@@ -54,7 +54,7 @@ function rowsText({ name, tags, rows, types }: ResultSeries, unit: bigint): stri
 
 function cellText(cell: Cell): string {
   if (cell === null) return "";
-  if (typeof cell === "number") return plainDigits(cell);
+  if (typeof cell === "number") return formatWithoutExponent(cell);
   return typeof cell === "object" ? `[${cell.join(" ")}]` : String(cell);
 }
 

@@ -1,6 +1,6 @@
 /** Restricts time-series permissions for web pages that may only read. */
 import { CronosError } from "../../../base/errors.ts";
-import { changesSomething } from "../../../influxql/changes-something.ts";
+import { isWriteStatement } from "../../../influxql/changes-something.ts";
 import type { InfluxBackend } from "./influx-route.ts";
 
 /** Wraps `access` so that every write throws PERMISSION_DENIED with the message `reason`. */
@@ -18,7 +18,7 @@ export function readOnlyAccess(
     onChange: (listener) => access.onChange(listener),
     authorizeWrite: refuse,
     authorizeQuery: (caller, statements, place) => {
-      if (statements.some(changesSomething)) refuse();
+      if (statements.some(isWriteStatement)) refuse();
       access.authorizeQuery(caller, statements, place);
     },
   };
